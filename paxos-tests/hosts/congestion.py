@@ -2,6 +2,7 @@
 
 Every host sends on a link of its own. Each case prints a row, and a star marks a figure that misses its goal.
 A case is named MBITS-QUEUE-MS, such as 20-short-30. Arguments select cases, and may contain wildcards.
+The cases MBITS-lossy-MS have a queue of 400 kB, lose 2 % at random, and add up to 5 ms each way.
 
 DURATION    seconds of each import (8); the shares and the ratio leave out the first two
 IMPORTER    the importer's host: 1 has the leader (default), 2 a follower, and 4 no node
@@ -35,6 +36,12 @@ CASES = {
     for queue in QUEUES
     for round_trip in (0, 30)
 }
+CASES |= {
+    f"{mbits}-lossy-{round_trip}": Shape(round_trip / 2000, mbits * 125_000, 400_000, loss=0.02, jitter=0.005)
+    for mbits in (20, 50)
+    for round_trip in (10, 100)
+}
+CASES["20-policer-0"] = Shape(0, 20 * 125_000, 64_000, is_policed=True)
 # A value consists of five numbered cells, so that a repeat is known however it is cut into packets.
 VALUES = 'BEGIN { for (n = 1; ; n++) printf "#%08d%190s%s", n, "", n % 5 ? " " : "\\n" }'
 CELL = re.compile(rb"#(\d{8})")
@@ -155,16 +162,19 @@ def row(name: str) -> str:
     def cell(figure: float, least: float = 0, most: float = float("inf")) -> str:
         return f"{round(figure, 2)}{'' if least <= figure <= most else '*'}"
 
-    alone = run(name, beside_tcp=False)
+    alone, shape = run(name, beside_tcp=False), CASES[name]
+    is_imperfect = shape.loss > 0 or shape.is_policed
     cells = [
         name,
         f"{alone.values_per_second:.0f}",
-        cell(alone.overload(), most=1.15),
-        cell(alone.first_copies(alone.busiest_link()), least=0.8),
+        cell(alone.overload(), most=1.25 if is_imperfect else 1.15),
+        cell(alone.first_copies(alone.busiest_link()), least=0.7 if is_imperfect else 0.8),
         cell(alone.longest_wait, most=1),
         cell(alone.elections, most=0),
     ]
-    if TCP != "none":
+    if TCP != "none" and is_imperfect:
+        cells += ["", ""]  # Random loss throttles TCP by itself.
+    elif TCP != "none":
         shared = run(name, beside_tcp=True)
         cells += [cell(shared.first_copies(0), least=0.2), cell(shared.tcp_share(), least=0.2)]
     return f"| {' | '.join(cells)} |"

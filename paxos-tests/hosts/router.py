@@ -1,9 +1,10 @@
-"""Joins hosts by links with a delay, a rate and a queue. Not every kernel has netem."""
+"""Joins hosts by links with a delay, a rate, a queue and faults. Not every kernel has netem."""
 
 import collections
 import fcntl
 import math
 import os
+import random
 import select
 import struct
 import threading
@@ -17,6 +18,8 @@ TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 PROTOCOL, DESTINATION = 9, 19
 # The router takes packets in batches, to leave the processor to the hosts.
 PAUSE, BATCH = 0.0001, 128
+# A drawn delay holds for this time. If each packet drew its own, all would wait for the slowest.
+JITTER_TIME = 0.01
 
 
 @dataclass(frozen=True)
@@ -27,6 +30,9 @@ class Shape:
     rate: float = 1e12
     queue_bytes: float = math.inf
     queue_packets: float = math.inf
+    is_policed: bool = False  # Nothing waits, and the queue only bounds a burst.
+    loss: float = 0  # This share of the carried packets is lost at random.
+    jitter: float = 0  # Packets take up to this much longer, and keep their order.
 
 
 @dataclass
@@ -38,6 +44,7 @@ class Traffic:
 class Link:
     def __init__(self, host: Host, shape: Shape) -> None:
         self.shape, self.traffic = shape, Traffic()
+        self.jitter, self.jitter_until = 0.0, 0.0
         self.departures: collections.deque[float] = collections.deque()
         self.arrivals: collections.deque[tuple[float, bytes]] = collections.deque()
         self.device = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK)
@@ -61,7 +68,11 @@ class Link:
             departure = (queue[-1] if queue else now) + len(packet) / shape.rate
             if len(queue) < shape.queue_packets and (departure - now) * shape.rate <= shape.queue_bytes:
                 queue.append(departure)
-                self.arrivals.append((departure + shape.delay, packet))
+                if now >= self.jitter_until:
+                    self.jitter, self.jitter_until = random.uniform(0, shape.jitter), now + JITTER_TIME
+                if random.random() >= shape.loss:
+                    leaves = now if shape.is_policed else departure
+                    self.arrivals.append((leaves + shape.delay + self.jitter, packet))
 
 
 class Router(threading.Thread):

@@ -26,6 +26,7 @@ mod memory;
 mod mistakes;
 mod network;
 mod nodes;
+mod paths;
 mod procedures;
 mod reads;
 mod rounds;

@@ -170,6 +170,9 @@ pub const TURN_PACKETS: u64 = TURN_ENOUGH + READ_DATAGRAMS * 64;
 
 /// Instances that one catch-up request asks for at most. Small receive buffers allow fewer.
 pub const CATCH_UP_MAX: u64 = 512;
+/// Instances beyond its frontier that a process asks for over a long path. They fill 150 Mbit/s at a
+/// round trip of 100 ms, even while a lost one takes two further round trips.
+pub const STREAM_MAX: u64 = 4096;
 
 /// Catch-up requests that an acceptor keeps. It drops others, which are repeated.
 pub const FETCH_JOBS: usize = 32;

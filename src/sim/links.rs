@@ -21,6 +21,8 @@ pub struct LinkShape {
     pub mbit_per_s: u64,
     /// Bytes that may wait in front of it.
     pub queue: u64,
+    /// Nothing waits. The link lets a burst of `queue` bytes pass, and drops what exceeds its rate.
+    pub is_policed: bool,
 }
 
 /// A packet that is offered to a link.
@@ -103,7 +105,7 @@ impl Links {
         let wait = link.drained.saturating_sub(offer.now) + own_time;
         (wait <= time(shape.queue)).then(|| {
             link.drained = offer.now + wait;
-            wait
+            if shape.is_policed { 0 } else { wait }
         })
     }
 

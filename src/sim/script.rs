@@ -48,6 +48,7 @@
 //! replay 1%                     damage 2%                    delay 3ms
 //! links carry 10 Mbit/s                                      (from each process, behind a queue of 1 MB)
 //! links carry 20 Mbit/s behind 64 KiB                        acceptor 3 receives 5 Mbit/s behind 64 KiB
+//! links carry 20 Mbit/s behind a policer                     (which has no queue, and allows bursts of 64 KiB)
 //! links take 15ms                                            (each way)
 //! learner 1 hears nothing       proposer 1 hears no 2b       nobody hears acceptor 3
 //! acceptors hear no proposer 1  learner 1 hears again        group learners is deaf

@@ -373,12 +373,13 @@ impl Acceptor {
         // A blind acceptor sees again once everything is decided that it may have forgotten. It asks
         // for that, too, so that the leader has it decided although no client submits anything.
         let gap = self.state.gap();
-        if let Some(until) = self.catch_up.turn(now, CATCH_UP, gap.first, gap.until, out) {
-            self.ask(&self.state.missing(until), out);
+        if let Some(missing) = self.catch_up.turn(now, CATCH_UP, gap, &|until| self.state.missing(until), out)
+        {
+            self.ask(&missing, out);
         }
         let lost = self.state.lost();
         let (first, until) = lost.first().zip(lost.last()).map_or((0, 0), |(a, b)| (a.first, b.until));
-        if self.healing.turn(now, HEAL, first, until, out).is_some() {
+        if self.healing.single_request(now, HEAL, first, until, out).is_some() {
             self.ask(self.state.lost(), out);
         }
     }

@@ -8,20 +8,29 @@
 //! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
 //! only fill that with copies. A slow link also limits the size of each request, and a busy one lengthens the wait.
+//!
+//! Over a long path, a process whose requests are answered goes on as a [`Stream`], until the gap is closed
+//! or the answers end.
 
 mod patience;
 mod request_size;
 mod source;
+mod stream;
 
 use super::flow::{cost, share};
 use super::random::Random;
 use super::sending::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup, To};
-use crate::limits::{CATCH_UP_MAX, MS, US};
+use crate::limits::{CATCH_UP_MAX, MS, STREAM_MAX, US};
+use alloc::boxed::Box;
 use patience::Patience;
 use request_size::RequestSize;
 use source::SourceChoice;
-use wire::{Packet, Role};
+use stream::{Bounds, Stream};
+use wire::{Packet, RANGES_MAX, Range, Role};
+
+/// The instances that a request names.
+pub type Missing = heapless::Vec<Range, RANGES_MAX>;
 
 pub struct CatchUpTimer {
     random: Random,
@@ -37,6 +46,7 @@ pub struct CatchUpTimer {
     path: Nanos,
     patience: Patience,
     source: SourceChoice,
+    stream: Option<Box<Stream>>,
     /// The end of what the node's acceptor has, while that one is asked.
     local_until: Option<u64>,
     /// A repair came since the last step.
@@ -75,6 +85,8 @@ const COPIES: Nanos = 1_000 * MS;
 const SILENCES: u32 = 3;
 /// How often a role looks whether the acceptor of its node has fetched more.
 const LOCAL_POLL: Nanos = 2 * MS;
+/// From this round trip on, a path is long.
+const FAR: Nanos = 5 * MS;
 
 impl CatchUpTimer {
     pub fn new(seed: u64) -> CatchUpTimer {
@@ -84,10 +96,11 @@ impl CatchUpTimer {
             packet: wire::PACKET_MAX,
             repair_packets: 1,
             request_size: RequestSize::default(),
-            reach: CATCH_UP_MAX,
+            reach: STREAM_MAX,
             path: 0,
             patience: Patience::default(),
             source: SourceChoice::default(),
+            stream: None,
             local_until: None,
             flows: false,
             highest: 0,
@@ -131,7 +144,7 @@ impl CatchUpTimer {
 
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
     pub fn begin_anew(&mut self) {
-        self.waiting = None;
+        (self.waiting, self.stream) = (None, None);
     }
 
     /// Another process asked for what this one misses: wait for the answer to that.
@@ -146,6 +159,9 @@ impl CatchUpTimer {
 
     /// The repair of an instance came, perhaps not for the first time.
     pub fn repaired(&mut self, instance: u64) {
+        if let Some(stream) = &mut self.stream {
+            return stream.note_repair(instance);
+        }
         self.patience.note_repair(instance);
         let ours = |waiting: &Waiting| {
             let near = instance.saturating_add(self.limit) >= waiting.frontier;
@@ -173,10 +189,70 @@ impl CatchUpTimer {
         }
     }
 
-    /// The end of a turn. `frontier` is the first missing instance, and everything below `known` is
-    /// decided. Sets `timer`. If it is time to ask for missing instances, returns the end of those
-    /// to ask for.
+    /// The end of a turn. The `gap` begins with the first missing instance, and all of it is decided.
+    /// `missing` lists what the process lacks below an instance. Sets `timer`, and returns what to ask for now.
+    #[inline]
     pub fn turn(
+        &mut self,
+        now: Nanos,
+        timer: usize,
+        gap: Range,
+        missing: &dyn Fn(u64) -> Missing,
+        out: &mut Outbox,
+    ) -> Option<Missing> {
+        if self.stream.is_none() {
+            let was_served = self.highest > 0;
+            let asked_until = self.probed.max(self.waiting.as_ref().and_then(|waiting| waiting.asked));
+            let until = self.single_request(now, timer, gap.first, gap.until, out)?;
+            if !(was_served && until < gap.until && self.may_stream(gap.first, out)) {
+                return Some(missing(until));
+            }
+            (self.waiting, self.stream) =
+                (None, Some(Box::new(Stream::new(now, self.packet, asked_until.unwrap_or(0)))));
+        }
+        self.stream_request(now, timer, gap, missing, out)
+    }
+
+    /// The answers to a crowd share one queue, and the acceptor of a node fetches for all its roles.
+    fn may_stream(&self, frontier: u64, out: &Outbox) -> bool {
+        let has_local_source = out.host().local_log.is_some_and(|local| local.kept_from <= frontier);
+        // A slow disk delays answers too, but a learner that has just started knows its path only by them.
+        let may_be_far = out.host().round_trips.farthest >= FAR || out.guest().is_crowded.is_some();
+        may_be_far
+            && self.request_size.least_wait() >= FAR
+            && !out.host().is_loopback
+            && out.guest().is_crowded != Some(true)
+            && self.probed.is_none()
+            && !has_local_source
+    }
+
+    fn stream_request(
+        &mut self,
+        now: Nanos,
+        timer: usize,
+        gap: Range,
+        missing: &dyn Fn(u64) -> Missing,
+        out: &mut Outbox,
+    ) -> Option<Missing> {
+        let bounds = Bounds { instances: self.limit(), packets_each: self.repair_packets };
+        let stream = self.stream.as_mut()?;
+        stream.confirm(now);
+        let deadline = stream.deadline(self.path);
+        if gap.is_empty() || now >= deadline || self.local_until.is_some() {
+            self.begin_anew();
+            return self.single_request(now, timer, gap.first, gap.until, out).map(missing);
+        }
+        self.request_size.note_narrow(stream.served_at);
+        out.arm(timer, deadline);
+        if !stream.is_clear(now, timer, out) {
+            return None;
+        }
+        let until = gap.until.min(gap.first + self.reach).min(stream.horizon(gap.first));
+        Some(stream.request(now, timer, &missing(until), bounds, out)).filter(|request| !request.is_empty())
+    }
+
+    /// Like [`CatchUpTimer::turn`], with at most one request in flight. Returns the end of that request.
+    pub fn single_request(
         &mut self,
         now: Nanos,
         timer: usize,
@@ -197,10 +273,11 @@ impl CatchUpTimer {
         &mut self,
         now: Nanos,
         timer: usize,
-        frontier: u64,
-        known: u64,
+        gap: Range,
+        missing: &dyn Fn(u64) -> Missing,
         out: &mut Outbox,
-    ) -> Option<(u64, To)> {
+    ) -> Option<(Missing, To)> {
+        let (frontier, known) = (gap.first, gap.until);
         let local = self.source.choose(now, frontier, known, out);
         let local_until = local.map(|local| if local.is_confirmed { local.complete_until } else { 0 });
         if core::mem::replace(&mut self.local_until, local_until).is_some() && local.is_none() {
@@ -212,8 +289,8 @@ impl CatchUpTimer {
             out.arm(timer, now + LOCAL_POLL);
             return None;
         }
-        let until = self.turn(now, timer, frontier, known, out)?;
-        Some((until, local.map_or(To::Group(Role::Proposer), |local| To::Peer(local.address))))
+        let request = self.turn(now, timer, gap, missing, out)?;
+        Some((request, local.map_or(To::Group(Role::Proposer), |local| To::Peer(local.address))))
     }
 
     fn step(&mut self, now: Nanos, frontier: u64, known: u64, out: &mut Outbox) -> Option<u64> {
@@ -350,7 +427,7 @@ mod tests {
                     narrow_until: Nanos::MAX,
                     is_confirmed,
                 });
-                Some(catch_up.turn_in_node(now, 0, 5, 1000, &mut out)?.1)
+                Some(catch_up.turn_in_node(now, 0, Range::new(5, 1000), &|_| Missing::new(), &mut out)?.1)
             })
         };
         assert_eq!(first_source(50 * MS), Some(To::Peer(address)));

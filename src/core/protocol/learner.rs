@@ -388,13 +388,13 @@ impl Learner {
         let window = self.learned.window();
         let unconfirmed = self.learned.unconfirmed();
         let (frontier, known) = unconfirmed.map_or((window.frontier(), window.known()), |at| (at, at + 1));
-        let Some((until, to)) = self.catch_up.turn_in_node(now, CATCH_UP, frontier, known, out) else {
-            return;
+        let gap = Range::new(frontier, known.max(frontier));
+        let lacks = |until| match unconfirmed {
+            Some(_) => [gap].into_iter().collect(),
+            None => window.missing::<RANGES_MAX>(until),
         };
-        let missing = match unconfirmed {
-            Some(_) => records(&[Range::new(frontier, known)]),
-            None => records(&window.missing::<RANGES_MAX>(until)),
-        };
+        let Some((missing, to)) = self.catch_up.turn_in_node(now, CATCH_UP, gap, &lacks, out) else { return };
+        let missing = records(&missing);
         if !missing.is_empty() {
             out.count_repeats(1);
             let body = CatchUp { have_until: self.delivered_until().into() };

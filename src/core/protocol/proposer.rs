@@ -354,10 +354,10 @@ impl Proposer {
         }
         let window = self.proposals.window();
         let (frontier, known) = (window.frontier(), window.known());
-        let Some((until, to)) = self.catch_up.turn_in_node(now, CATCH_UP, frontier, known, out) else {
-            return;
-        };
-        let missing = records(&window.missing::<RANGES_MAX>(until));
+        let (gap, lacks) =
+            (wire::Range::new(frontier, known.max(frontier)), |until| window.missing::<RANGES_MAX>(until));
+        let Some((missing, to)) = self.catch_up.turn_in_node(now, CATCH_UP, gap, &lacks, out) else { return };
+        let missing = records(&missing);
         let turn = self.repairs.next_source();
         // Each request to an acceptor that has died since its promise would cost a timeout.
         let source = |among| self.proposals.phase1().source(frontier, among, turn);

@@ -1,13 +1,13 @@
 //! Sending packets until they have arrived, at the pace that their path allows.
 //!
-//! A leader sends instances, and a client sends entries. Each has one [`Sender`], which knows such an
-//! *item* by its number.
+//! A leader sends instances, a client sends entries, and a process that catches up over a long path asks
+//! for instances. Each has one [`Sender`], which knows such an *item* by its number.
 
 pub(super) mod congestion;
 pub mod rto;
 mod sendings;
 
-use super::Nanos;
+use super::{Nanos, Outbox};
 use congestion::Controller;
 use rto::{PROBE_PACKETS, Rto};
 use sendings::{Sending, Sendings};
@@ -37,11 +37,11 @@ impl Sender {
     /// Returns whether it has left before.
     #[inline]
     pub fn sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
-        let is_repeat = self.sendings.mark(item, now, sequence);
+        let earlier = self.sendings.mark(item, now, sequence);
         if let Some(length) = length {
-            self.path.sent(now, sequence, length, is_repeat);
+            self.path.sent(now, sequence, length, earlier);
         }
-        is_repeat
+        earlier.is_some()
     }
 
     /// An answer names this item as the newest. Returns whether that has measured a round trip. It has not if
@@ -53,6 +53,36 @@ impl Sender {
             self.rto.measured(now.saturating_sub(sending.at));
         }
         sending.times == 1
+    }
+
+    /// Whether an item is lost, if a receiver lacks it that has heard the packet before `heard_until`. If it
+    /// may only be late, this `timer` fires when that has ended.
+    #[inline]
+    pub fn is_lost(
+        &self,
+        now: Nanos,
+        sending: &Sending,
+        heard_until: u64,
+        timer: usize,
+        out: &mut Outbox,
+    ) -> bool {
+        if !sending.is_overtaken(heard_until) {
+            return false;
+        }
+        let until = self.path.may_arrive_until(sending.at);
+        if now < until {
+            out.arm(timer, until);
+        }
+        now >= until
+    }
+
+    /// A receiver has an item that seemed lost, and has heard the packet before `heard_until`. If no
+    /// repeat can have brought the item, the path has reordered packets.
+    pub fn hole_closed(&mut self, now: Nanos, item: u64, heard_until: u64) {
+        let sending = self.sending(item);
+        if sending.times == 1 || sending.sequence >= heard_until {
+            self.path.note_reordering(now);
+        }
     }
 
     /// The item has not arrived, or its answer is overdue.

@@ -51,6 +51,7 @@ enum Episode {
     Crawl,
     /// A client fills narrow links.
     Import,
+    ImportFromAfar,
     /// A bare majority recovers, and must do without the others.
     Survivors,
     /// Everybody recovers, and must catch up.
@@ -238,6 +239,9 @@ impl Adversary {
         if cluster.ordinary && chance.percent(20) {
             episodes.push(Episode::Import);
         }
+        if cluster.ordinary && chance.percent(30) {
+            episodes.extend([Episode::ImportFromAfar, Episode::Recovery]);
+        }
         for _ in 0..chance.pick(&[1, 1, 2, 3]) {
             if chance.percent(if focus == Some(Area::Disks) { 40 } else { 10 }) {
                 episodes.push(Episode::Crawl);
@@ -305,6 +309,7 @@ impl Adversary {
                 Episode::Crawl if self.may_crawl(world) => self.crawl(world),
                 Episode::Crawl => {}
                 Episode::Import => self.import(world),
+                Episode::ImportFromAfar => self.import_from_afar(world),
                 Episode::Survivors => self.leave_survivors(world),
                 Episode::Recovery => self.recover(world),
                 Episode::Examination => self.examine(world),

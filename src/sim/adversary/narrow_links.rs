@@ -1,4 +1,4 @@
-//! Invariant 35: load only slows.
+//! Load only slows (invariant 35), and a path with room is used (invariant 39).
 
 use super::Adversary;
 use crate::world::World;
@@ -25,11 +25,26 @@ impl Adversary {
         self.cluster.is_long = true;
         let queue = self.queue_kib();
         for _ in 0..2 {
-            let rate = self.chance.pick(&[3, 5, 8]);
+            let rate = self.chance.pick(&[2, 3, 5, 8]);
             self.say(format!("links carry {rate} Mbit/s behind {queue} KiB"));
             self.wait_out(2_000);
         }
         self.say("expect at most 0 campaigns");
+        self.recover(world);
+    }
+
+    /// A client imports over long paths that lose and reorder packets. They have room for many times the
+    /// pace that is expected, which a sender misses if it takes their losses for congestion.
+    pub(super) fn import_from_afar(&mut self, world: &World) {
+        let (latency, jitter) = (self.chance.pick(&[5, 15, 30]), self.chance.pick(&[0, 2, 5]));
+        let loss = self.chance.between(1, 2);
+        self.say(format!("links take {latency}ms"));
+        self.say(format!("delay {jitter}ms"));
+        self.say(format!("lose {loss}%"));
+        self.wait_out(10_000); // until the senders have forgotten the shorter round trip
+        self.next_client("1500 values of 1300 bytes");
+        self.cluster.is_long = true;
+        self.say("expect 1400 more delivered within 7s");
         self.recover(world);
     }
 

@@ -385,14 +385,15 @@ fn weather(words: &[&str]) -> Understood<Option<Turn>> {
     }))
 }
 
-/// `20 Mbit/s`, `20 Mbit/s behind 64 KiB`
+/// `20 Mbit/s`, `20 Mbit/s behind 64 KiB`, `20 Mbit/s behind a policer`
 fn link_shape(words: &[&str]) -> Understood<LinkShape> {
     let (rate, kib) = match words {
         [rate, "Mbit/s"] => (rate, 1024),
+        [rate, "Mbit/s", "behind", "a", "policer"] => (rate, 64),
         [rate, "Mbit/s", "behind", kib, "KiB"] => (rate, at_most(1 << 21, number(kib)?)?),
         _ => return Err(unknown(words)),
     };
-    Ok(LinkShape { mbit_per_s: number(rate)?, queue: kib * 1024 })
+    Ok(LinkShape { mbit_per_s: number(rate)?, queue: kib * 1024, is_policed: words.ends_with(&["policer"]) })
 }
 
 fn network(words: &[&str]) -> Understood<Option<Sentence>> {

@@ -26,7 +26,8 @@ pub(super) struct History {
 }
 
 impl History {
-    /// Somebody asks. Its latest request replaces its earlier one, which it no longer waits for.
+    /// Somebody asks. A request that repeats a part of its earlier one replaces that one. A stream has
+    /// several requests in flight, which name other instances.
     pub fn ask(&mut self, fetch: &Fetch, ranges: &[RangeRecord]) {
         let first = RangeRecord::all(ranges).next().map(|range| range.first);
         let job = Job {
@@ -37,7 +38,16 @@ impl History {
         };
         let same = |other: &&mut Job| (other.to, other.undecided) == (job.to, job.undecided);
         if let Some(earlier) = self.jobs.iter_mut().find(same) {
-            *earlier = job;
+            let overlaps =
+                |new: &Range| earlier.ranges.iter().any(|old| new.first < old.until && old.first < new.until);
+            if job.undecided
+                || job.ranges.iter().any(overlaps)
+                || earlier.ranges.extend_from_slice(&job.ranges).is_err()
+            {
+                *earlier = job;
+            } else {
+                earlier.first = earlier.first.into_iter().chain(first).min();
+            }
         } else {
             let _ = self.jobs.push_back(job); // when full: it will be asked again
         }

@@ -44,6 +44,8 @@ pub(super) struct RequestSize {
     /// When its first repair came, and the mean time between its repairs.
     first_came: Nanos,
     spacing: Option<Nanos>,
+    /// How long the first repairs of the last two answers took.
+    waits: [Nanos; 2],
     /// When the last request left.
     asked_at: Nanos,
     /// See [`EXCUSES_MAX`].
@@ -70,6 +72,16 @@ impl RequestSize {
         (self.is_shared, self.is_lossy) = (false, false);
     }
 
+    /// At this time the path has set the pace of the answers.
+    pub fn note_narrow(&mut self, at: Nanos) {
+        self.narrow_until = at + NARROW_LIFE;
+    }
+
+    /// The shorter time from a request to its answer, among the last two.
+    pub fn least_wait(&self) -> Nanos {
+        self.waits[0].min(self.waits[1])
+    }
+
     pub fn count_repair(&mut self) {
         self.repairs += 1;
     }
@@ -80,6 +92,7 @@ impl RequestSize {
         let began = *self.began.get_or_insert(now.saturating_sub(delay));
         if self.measured == 0 {
             self.first_came = now;
+            self.waits = [self.waits[1], now.saturating_sub(self.asked_at)];
         }
         self.spacing = (now - self.first_came).checked_div(self.repairs.saturating_sub(1));
         if self.repairs > TAIL && self.spacing >= Some(NARROW_SPACING) {

@@ -115,6 +115,10 @@ impl Client {
         {
             self.sender.measure(now, last);
         }
+        let hole = self.ack.received_until.get();
+        if hole < received && hole < self.ack.top() && self.sender.sending(hole).times > 1 {
+            self.sender.hole_closed(now, hole, record.heard_until());
+        }
         self.sender.path.confirm(now, record.heard_until(), false);
         if record.heard_until() > self.detoured_until {
             self.direct_failures = 0;

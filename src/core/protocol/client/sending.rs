@@ -135,7 +135,7 @@ impl Client {
         let first = self.decided_until.max(self.ack.received_until.get());
         for number in first..self.sent_until {
             let sending = self.sender.sending(number);
-            let lost = sending.is_overtaken(self.ack.heard_until());
+            let lost = self.sender.is_lost(now, &sending, self.ack.heard_until(), PACE, out);
             if !lost && sending.times == 1 {
                 break; // all that comes after it was sent later
             }

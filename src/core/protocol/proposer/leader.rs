@@ -17,6 +17,7 @@ use super::super::sending::congestion::Controller;
 use super::super::sending::rto::Rto;
 use super::super::submit_queue::SubmitQueue;
 use super::controls::ControlQueue;
+use super::path::Pacemaker;
 use super::stragglers::Stragglers;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, PACE, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, FIRST_WINDOW, MS, NAGLE_INSTANCES};
@@ -62,6 +63,9 @@ pub(super) struct Leader {
     pub confirmed_until: [u64; ACCEPTORS_MAX],
     /// By acceptor: the instances below have counted as arrived or as lost.
     pub judged_until: [u64; ACCEPTORS_MAX],
+    /// By acceptor: the first instance that seemed lost by its last vote.
+    pub holes: [Option<u64>; ACCEPTORS_MAX],
+    pub pacemaker: Pacemaker,
     /// By acceptor: when the learner of this node gets a vote again, see [`Proposer::count_for`].
     pub next_samples: [Nanos; ACCEPTORS_MAX],
     /// Since when the retransmission timer runs; progress puts it off.
@@ -102,6 +106,8 @@ impl Leader {
             heard_until: [0; ACCEPTORS_MAX],
             confirmed_until: [0; ACCEPTORS_MAX],
             judged_until: [0; ACCEPTORS_MAX],
+            holes: [None; ACCEPTORS_MAX],
+            pacemaker: Pacemaker::default(),
             next_samples: [0; ACCEPTORS_MAX],
             waiting_since: None,
             client_heard: 0,
@@ -121,6 +127,7 @@ impl Leader {
         self.heard_until.fill(0);
         self.confirmed_until.fill(0);
         self.judged_until.fill(first);
+        self.holes.fill(None);
         self.sender.sendings.forget_from(first);
         self.flow.begin(first);
     }

@@ -6,12 +6,43 @@
 use super::super::outbox::{Outbox, To};
 use super::super::submit_queue::AckLimits;
 use super::{Nanos, Proposer};
-use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG};
+use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG, MS};
 use core::net::SocketAddr;
 use wire::{Body, Packet, Range, RangeRecord};
 
 /// So many packets may wait at the leader, however slow its path is. With many copies they are fewer.
 const BACKLOG_MIN: u64 = 32;
+/// An acceptor that has set the pace is replaced once others have done so for this time. It is gone if it
+/// has confirmed nothing for half as long.
+const GONE: Nanos = 250 * MS;
+
+/// The acceptor whose answers usually complete the majority. The least round trip is that of its path.
+#[derive(Default)]
+pub(super) struct Pacemaker {
+    acceptor: usize,
+    /// When it last completed a majority, and when it last confirmed anything.
+    paced_at: Nanos,
+    heard_at: Nanos,
+    /// A majority has confirmed the packets below this sequence number.
+    confirmed_until: u64,
+}
+
+impl Pacemaker {
+    /// An acceptor has confirmed more, and now a majority has all below `until`. Returns whether that
+    /// acceptor replaces one that is gone.
+    fn is_replaced(&mut self, now: Nanos, acceptor: usize, until: u64) -> bool {
+        let completes_majority = until > core::mem::replace(&mut self.confirmed_until, until);
+        let is_it = acceptor == self.acceptor;
+        if is_it {
+            self.heard_at = now;
+        }
+        if !completes_majority || !is_it && now < self.paced_at + GONE {
+            return false;
+        }
+        (self.acceptor, self.paced_at) = (acceptor, now);
+        now >= core::mem::replace(&mut self.heard_at, now) + GONE / 2
+    }
+}
 
 impl Proposer {
     /// The length of the packet for this instance.
@@ -32,10 +63,28 @@ impl Proposer {
         self.confirm_until(now, acceptor, body.heard_until(), false);
         let leader = &mut self.leader;
         leader.stragglers.note_progress(from, body.complete_until.get());
-        let until = body.room.read_until.get().min(leader.sent_until);
-        let first =
-            core::mem::replace(&mut leader.judged_until[acceptor], until).max(body.decided_until.get());
-        if first >= until || out.is_sibling(To::Peer(from)) {
+        let mut until = body.room.read_until.get().min(leader.sent_until);
+        let first = leader.judged_until[acceptor].max(body.decided_until.get());
+        while until > first && now < leader.sender.path.may_arrive_until(leader.sender.sending(until - 1).at)
+        {
+            until -= 1;
+        }
+        leader.judged_until[acceptor] = until;
+        // A spared acceptor lacks only what was never sent to it.
+        if out.is_sibling(To::Peer(from)) || out.spared().contains(&from) {
+            return;
+        }
+        let mut accepted = RangeRecord::all(ranges);
+        let hole = accepted
+            .next()
+            .map(|range| range.until)
+            .filter(|hole| *hole < until && accepted.next().is_some());
+        if let Some(former) = core::mem::replace(&mut leader.holes[acceptor], hole)
+            && RangeRecord::all(ranges).any(|range| (range.first..range.until).contains(&former))
+        {
+            leader.sender.hole_closed(now, former, body.heard_until());
+        }
+        if first >= until {
             return;
         }
         // A full queue at the leader's link may drop only the last copy of each packet, so a minority counts too.
@@ -59,10 +108,17 @@ impl Proposer {
 
     fn confirm_until(&mut self, now: Nanos, acceptor: usize, sequence: u64, is_prompt: bool) {
         let (set, leader) = (&self.acceptors.set, &mut self.leader);
-        leader.confirmed_until[acceptor] = leader.confirmed_until[acceptor].max(sequence);
+        if sequence <= leader.confirmed_until[acceptor] {
+            return;
+        }
+        leader.confirmed_until[acceptor] = sequence;
         let mut all = leader.confirmed_until;
         all[..set.len()].sort_unstable();
-        leader.sender.path.confirm(now, all[set.len() - set.majority()], is_prompt);
+        let until = all[set.len() - set.majority()];
+        if leader.pacemaker.is_replaced(now, acceptor, until) {
+            leader.sender.path.doubt_distance();
+        }
+        leader.sender.path.confirm(now, until, is_prompt);
     }
 
     /// What bounds the credit of clients. Every call waits behind the batches that the path has not taken yet.

@@ -33,7 +33,8 @@ impl Proposer {
             let left_out = self.proposals.window().tally.left_out(acceptor, ballot, undecided);
             for instance in left_out.iter().flat_map(|range| range.first..range.until) {
                 let sending = self.leader.sender.sending(instance);
-                let lost = sending.is_overtaken(self.leader.heard_until[acceptor]);
+                let lost =
+                    self.leader.sender.is_lost(now, &sending, self.leader.heard_until[acceptor], PACE, out);
                 if !lost && sending.times == 1 {
                     break; // all that comes after it was sent later
                 }

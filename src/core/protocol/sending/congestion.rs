@@ -10,8 +10,10 @@
 //!    of TCP (RFC 9002 §7). A sender below a ceiling paces its packets.
 //!
 //! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
-//! random. A policer has no queue, but drops far more than that. The sender then paces itself by what gets through.
-//! On a fast network none of this acts.
+//! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A [`Policer`] has
+//! no queue, and shows by a higher pace that delivers no more. On a fast network none of this acts.
+//!
+//! RFC 8085 §3.1 asks that every timeout slow the sender. This controller departs from that for the same reason.
 //!
 //! A receiver that asks for a stream can use the controller too, because a request stands for its answer. It asks
 //! when [`Controller::is_clear`], and passes the bytes that it has asked for to [`Controller::sent`]. It reports
@@ -19,11 +21,18 @@
 //!
 //! Without multicast, each packet of a leader may cross its link in many copies. All bounds then shrink in proportion.
 
+mod distance;
+mod losses;
+mod policer;
+
 use super::rto::PROBE_PACKETS;
 use crate::limits::{COPIES_FEW, MS};
 use crate::protocol::token_bucket::TokenBucket;
 use crate::protocol::{Nanos, Outbox};
 use alloc::collections::VecDeque;
+use distance::Distance;
+use losses::Losses;
+use policer::Policer;
 
 const SECOND: Nanos = 1_000 * MS;
 /// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
@@ -40,19 +49,13 @@ const ETHERNET_PACKET: usize = 1500;
 /// The base holds for this time, or for so many round trips. Then a drain measures it again.
 const BASE_LIFE: Nanos = 2 * SECOND;
 const BASE_ROUND_TRIPS: u64 = 16;
-/// A longer route is believed after once or twice this time.
-const DISTANCE_LIFE: Nanos = 60 * SECOND;
+/// A path that has reordered packets is expected to do so for this time.
+const REORDERING_LIFE: Nanos = 10 * SECOND;
+/// A round trip has so many steps in which the wait for an overtaken packet grows.
+const REORDERING_STEPS: u64 = 8;
 /// After this time or so many round trips without a loss, the path has become wider.
 const CAUTION: Nanos = 3 * SECOND;
 const CAUTION_ROUND_TRIPS: u64 = 64;
-/// The share of repeats is judged in periods with at least this length, and so many packets.
-const PERIOD: Nanos = 250 * MS;
-const PERIOD_PACKETS: u64 = 256;
-/// Behind a policer each packet needs more than so many repeats. Half of all packets lost at random cost under two.
-const REPEATS_MAX: u64 = 3;
-/// After so many such periods in a row, a policer is assumed for this time.
-const POLICER_PERIODS: u32 = 3;
-const POLICER_LIFE: Nanos = 20 * SECOND;
 /// What the pacer allows in this time leaves at once, so that packets still form runs.
 const BURST: Nanos = 2 * MS;
 /// No wait follows a longer round trip. The samples may be old, and only a packet brings new ones.
@@ -85,16 +88,6 @@ struct Ceiling {
     cautious_until: Nanos,
 }
 
-/// The bytes that were sent in one [`PERIOD`].
-#[derive(Clone, Copy, Default)]
-struct Period {
-    began: Nanos,
-    new: u64,
-    repeated: u64,
-    /// How many periods before it looked like a policer.
-    streak: u32,
-}
-
 /// The congestion controller of one path.
 pub struct Controller {
     packet: u64,
@@ -117,9 +110,13 @@ pub struct Controller {
     round_trip: Nanos,
     /// See [`Controller::rate`].
     rate: u64,
-    /// The least round trips of this [`DISTANCE_LIFE`] and the last, and the end of this one.
-    distances: [Nanos; 2],
-    distance_until: Nanos,
+    distance: Distance,
+    losses: Losses,
+    /// When the newest confirmed packet left.
+    confirmed_at: Nanos,
+    /// The steps by which a packet may be overtaken, and when one last exceeded that.
+    reordering: u64,
+    reordered_at: Nanos,
     /// The round trip without the sender's own queue, and when it was last seen.
     base: Nanos,
     base_seen: Nanos,
@@ -133,10 +130,7 @@ pub struct Controller {
     ceiling: Option<Ceiling>,
     /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
     is_one_of_many: bool,
-    period: Period,
-    /// The bytes per second that a policer allows, and until when.
-    policed_rate: u64,
-    policed_until: Nanos,
+    policer: Policer,
     /// When the path will have carried what was paced.
     paced_until: Nanos,
     /// For the packets that nobody confirms.
@@ -160,8 +154,11 @@ impl Controller {
             prompt_until: 0,
             round_trip: 0,
             rate: 0,
-            distances: [Nanos::MAX; 2],
-            distance_until: 0,
+            distance: Distance::UNKNOWN,
+            losses: Losses::default(),
+            confirmed_at: 0,
+            reordering: 0,
+            reordered_at: 0,
             base: Nanos::MAX,
             base_seen: 0,
             window: window as u64,
@@ -170,9 +167,7 @@ impl Controller {
             drain: None,
             ceiling: None,
             is_one_of_many: false,
-            period: Period::default(),
-            policed_rate: 0,
-            policed_until: 0,
+            policer: Policer::new(packet as u64),
             paced_until: 0,
             extras: TokenBucket::default(),
         }
@@ -220,6 +215,29 @@ impl Controller {
         };
     }
 
+    /// Other receivers set the pace from now on. Unless they are as near, a drain measures their distance.
+    pub fn doubt_distance(&mut self) {
+        self.distance.expire();
+    }
+
+    /// A packet that seemed lost has arrived after all.
+    pub fn note_reordering(&mut self, now: Nanos) {
+        if self.reordering == 0 || now >= self.reordered_at + self.round_trip {
+            (self.reordering, self.reordered_at) = ((2 * self.reordering).clamp(1, REORDERING_STEPS), now);
+        }
+    }
+
+    /// Until when a packet that left at this time may still arrive, although later ones have. On a path
+    /// that reorders, it gets up to another round trip (RFC 8985 §6.2).
+    #[inline]
+    pub fn may_arrive_until(&self, sent_at: Nanos) -> Nanos {
+        if self.reordering == 0 || self.round_trip < 2 * NOISE {
+            return 0;
+        }
+        let allowance = self.round_trip() * self.reordering / REORDERING_STEPS;
+        if sent_at + allowance > self.confirmed_at { sent_at + self.round_trip() + allowance } else { 0 }
+    }
+
     /// How many bytes may be in flight.
     #[inline]
     pub fn limit(&self) -> u64 {
@@ -253,6 +271,12 @@ impl Controller {
         self.round_trip.min(ROUND_TRIP_MAX)
     }
 
+    /// The round trip without any queue.
+    #[inline]
+    pub fn distance(&self) -> Nanos {
+        self.distance.least
+    }
+
     /// How many packets to repeat after a timeout, if the longest puts so many bytes on the link.
     pub fn probes(&self, length: usize) -> usize {
         if self.is_below_floor() || !self.has_room() { 1 } else { packets_for(PROBE_PACKETS, length).max(1) }
@@ -275,25 +299,23 @@ impl Controller {
         has_room && !is_early
     }
 
-    /// A packet leaves, for the first time or again.
+    /// A packet leaves. It may repeat one that has left at an `earlier` time.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
+    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, earlier: Option<Nanos>) {
+        let is_repeat = earlier.is_some();
         let is_light = is_repeat && self.has_many_copies();
         let length = if is_light { length as u64 * self.unit / self.packet } else { length as u64 };
         self.sent += length;
-        let period = &mut self.period;
-        *if is_repeat { &mut period.repeated } else { &mut period.new } += length;
-        if now >= period.began + PERIOD && period.new + period.repeated >= PERIOD_PACKETS * self.packet {
-            self.end_period(now);
-        }
+        self.losses.count(u64::from(!is_repeat), u64::from(is_repeat));
+        self.policer.count_sent(now, length, earlier);
         if self.unconfirmed.len() == self.unconfirmed.capacity() {
             self.unconfirmed.pop_back(); // The next record counts its bytes.
         }
         let flight = self.sent - self.confirmed;
         self.was_full = flight >= self.limit();
         self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight, is_light });
-        if now < self.policed_until {
-            let until = self.paced_until.max(now) + length * SECOND / self.policed_rate;
+        if let Some(rate) = self.policer.rate() {
+            let until = self.paced_until.max(now) + length * SECOND / rate;
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
@@ -318,6 +340,10 @@ impl Controller {
         let count = self.unconfirmed.partition_point(|packet| packet.sequence < until);
         let Some(newest) = self.unconfirmed.drain(..count).next_back() else { return };
         let bytes = newest.total - core::mem::replace(&mut self.confirmed, newest.total);
+        self.confirmed_at = newest.at;
+        if now >= self.reordered_at + REORDERING_LIFE {
+            self.reordering = 0;
+        }
         if is_prompt {
             self.prompt.write(now.saturating_sub(newest.at));
             self.prompt_until = now + SECOND;
@@ -329,7 +355,9 @@ impl Controller {
 
     /// Of some packets that left from `sent_at` on, so many have `arrived`, and so many are `lost`.
     #[inline]
-    pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, _arrived: u64, lost: u64) {
+    pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, arrived: u64, lost: u64) {
+        self.losses.count(arrived, lost);
+        self.policer.count_arrivals(sent_at, arrived, lost);
         if lost > 0 {
             self.lost(now, sent_at);
         }
@@ -366,7 +394,15 @@ impl Controller {
     /// A packet that left at this time is lost. That counts once in a round trip, because the packets that are
     /// still in flight were sent too fast as well.
     pub fn lost(&mut self, now: Nanos, sent_at: Nanos) {
-        if self.queued_round_trip() > 0 {
+        if self.ceiling.is_some_and(|ceiling| sent_at < ceiling.lowered_at) {
+            return;
+        }
+        // Behind a long queue a lower pace costs nothing, whatever has caused the loss.
+        let is_queue_short =
+            self.round_trip.saturating_sub(self.distance()) < self.queue.max(self.distance() / 4 * 3);
+        if self.losses.is_random(now, sent_at, self.round_trip) && is_queue_short {
+            self.ceiling.iter_mut().for_each(|ceiling| ceiling.cautious_until = now);
+        } else if self.queued_round_trip() > 0 {
             self.overflowed(now, sent_at);
         }
     }
@@ -379,6 +415,7 @@ impl Controller {
             // Only a loss of paced packets shows that the path is full. A mere burst can overflow a short queue.
             let caution = self.ceiling.map_or(0, |_| CAUTION.min(CAUTION_ROUND_TRIPS * self.round_trip));
             self.ceiling = Some(Ceiling { bytes, lowered_at: now, cautious_until: now + caution });
+            self.losses.forget_share();
         }
     }
 
@@ -391,40 +428,31 @@ impl Controller {
     /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
     /// cut the runs ever shorter, as in TCP's silly window syndrome. A short queue cannot take such a run.
     #[inline]
-    fn has_room(&self) -> bool {
+    pub fn has_room(&self) -> bool {
         let reserve = if self.was_full && self.ceiling.is_none() { self.limit() / 4 } else { 0 };
         self.sent - self.confirmed + reserve < self.limit()
     }
 
-    #[cold]
-    fn end_period(&mut self, now: Nanos) {
-        let Period { began, new, repeated, streak } = self.period;
-        // In an outage there are only repeats.
-        let streak = if new > self.floor() && repeated > REPEATS_MAX * new { streak + 1 } else { 0 };
-        if streak >= POLICER_PERIODS {
-            self.policed_rate = (new.saturating_mul(SECOND) / (now - began)).max(self.floor());
-            self.policed_until = now + POLICER_LIFE;
-        } else if 16 * repeated < new {
-            self.policed_rate = self.policed_rate.saturating_add(self.policed_rate / 4);
-        }
-        self.period = Period { began: now, new: 0, repeated: 0, streak };
-    }
-
     fn update_base(&mut self, now: Nanos, sample: Sample) {
-        if now >= self.distance_until {
-            (self.distances, self.distance_until) = ([Nanos::MAX, self.distances[0]], now + DISTANCE_LIFE);
-        }
-        self.distances[0] = self.distances[0].min(sample.round_trip);
+        self.distance.note(now, sample.round_trip);
         self.base = self.base.min(sample.round_trip);
         if self.recent.round_trip < self.distance() + self.queue / 2 {
-            (self.base_seen, self.drain) = (now, None);
-        } else if now >= self.base_seen + BASE_LIFE.max(BASE_ROUND_TRIPS * self.base) {
-            let drain = self.drain.unwrap_or(self.recent.flight / 8).max(self.floor());
-            self.drain = Some(drain);
-            // The last packet may exceed the limit, and may span many datagrams.
-            if sample.flight <= drain + 2 * wire::SPAN_MAX as u64 {
-                (self.base, self.base_seen, self.drain) = (self.recent.round_trip, now, None);
+            self.base_seen = now;
+        }
+        let has_expired = self.distance.has_expired(now);
+        if !has_expired && now < self.base_seen + BASE_LIFE.max(BASE_ROUND_TRIPS * self.base) {
+            self.drain = None;
+            return;
+        }
+        let drain = self.drain.unwrap_or(self.recent.flight / 8).max(self.floor());
+        self.drain = Some(drain);
+        // The last packet may exceed the limit, and may span many datagrams.
+        if sample.flight <= drain + 2 * wire::SPAN_MAX as u64 {
+            if has_expired {
+                self.distance.renew(now);
             }
+            (self.base, self.base_seen, self.drain) =
+                (self.recent.round_trip.max(self.distance()), now, None);
         }
     }
 
@@ -448,11 +476,6 @@ impl Controller {
             false => confirmed / 8,
         };
         self.ceiling.take_if(|ceiling| ceiling.bytes > 2 * self.window);
-    }
-
-    #[inline]
-    fn distance(&self) -> Nanos {
-        self.distances[0].min(self.distances[1])
     }
 
     /// Whether this sender has enough to send that a queue may be its own.

@@ -46,9 +46,7 @@ fn run(link: Link, has_rival: bool) -> Outcome {
                 (true, false) => rival_window += if halved_at == 0 { 1.0 } else { 1.0 / rival_window },
                 (false, _) => {
                     controller.confirm(now, number + 1, false);
-                    if is_lost {
-                        controller.lost(now, sent_at);
-                    }
+                    controller.count_arrivals(now, sent_at, u64::from(!is_lost), u64::from(is_lost));
                 }
             }
         }
@@ -57,7 +55,7 @@ fn run(link: Link, has_rival: bool) -> Outcome {
             rival_flight += 1.0;
         } else if !is_rival && controller.is_clear(now, 0, &mut out) {
             sequence += 1;
-            controller.sent(now, sequence, PACKET, false);
+            controller.sent(now, sequence, PACKET, None);
         } else {
             continue;
         }
@@ -111,6 +109,43 @@ fn random_loss_does_not_empty_the_link() {
 }
 
 #[test]
+fn light_loss_that_recurs_is_random_and_rare_or_heavy_loss_is_not() {
+    let judge = |apart: Nanos, lost: u64| {
+        let mut losses = Losses::default();
+        losses.is_random(SECOND, SECOND - 50 * MS, 50 * MS);
+        losses.count(200 - lost, lost);
+        losses.is_random(SECOND + apart + 50 * MS, SECOND + apart, 50 * MS)
+    };
+    assert_eq!([judge(60 * MS, 4), judge(SECOND, 4), judge(60 * MS, 40)], [true, false, false]);
+}
+
+#[test]
+fn a_longer_route_is_believed_after_ten_seconds_or_when_the_receivers_change() {
+    for (is_doubted, believed_at) in [(false, 10 * SECOND + MS), (true, 100 * MS)] {
+        let mut controller = Controller::new(PACKET, FIRST_WINDOW, 0);
+        controller.measure(MS, 0, 1_000, 1_000);
+        controller.measure(50 * MS, 10 * MS, 1_000, 1_000);
+        assert_eq!(controller.distance(), MS);
+        if is_doubted {
+            controller.doubt_distance();
+        }
+        controller.measure(believed_at, believed_at - 40 * MS, 1_000, 1_000);
+        assert_eq!(controller.distance(), 40 * MS);
+    }
+}
+
+#[test]
+fn random_loss_costs_one_trial_of_a_lower_pace() {
+    let (mut policer, mut paced) = (Policer::new(PACKET as u64), 0);
+    for packet in 0..20_000 {
+        let now = packet * MS / 2;
+        policer.count_sent(now, PACKET as u64, (packet % 2 == 1).then_some(now));
+        paced += u64::from(policer.rate().is_some()) * MS / 2;
+    }
+    assert_eq!(paced, 250 * MS);
+}
+
+#[test]
 fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
     let mut controller = Controller::new(PACKET, FIRST_WINDOW, 0);
     controller.measure(MS, 0, 100_000, 100_000);
@@ -131,7 +166,7 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
 fn a_full_window_opens_for_a_run_of_packets_and_not_for_each() {
     let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
     let mut controller = Controller::new(PACKET, 40 * PACKET, 64);
-    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, false));
+    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, None));
     let opens_at = (1..40).find(|until| {
         controller.confirm(10 * MS, *until, false);
         controller.is_clear(10 * MS, 0, &mut out)

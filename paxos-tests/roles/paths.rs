@@ -1,0 +1,66 @@
+//! Long and imperfect paths are used (invariant 39). The simulator itself fails a run in which one is flooded.
+
+use crate::run;
+
+/// Three nodes whose receive buffers have this size, on paths that exist before they start.
+fn nodes(paths: &str, kib: u64) -> String {
+    format!(
+        "{paths}; suspicion after 600ms; acceptors have {kib} KiB; proposers have {kib} KiB; learners have {kib} KiB; \
+         segments of 16384 KiB; nodes 1 2 3; 3 durable acceptors; 3 proposers; disk of acceptors takes 1ms; \
+         expect proposer 1 leads within 9s; pass 2s"
+    )
+}
+
+fn unicast_nodes(paths: &str, kib: u64) -> String {
+    nodes(&format!("there is no multicast; {paths}"), kib)
+}
+
+/// A link of 20 Mbit/s carries 1,760 of these values in a second, or 880 to each of two followers.
+fn import(client: u16, values: u64) -> String {
+    format!("client {client} submits {values} values of 1300 bytes")
+}
+
+#[test]
+fn random_loss_and_jitter_leave_a_long_path_in_use() {
+    for (latency, faults, kib) in
+        [(30, "lose 1%", 208), (30, "lose 2%; delay 5ms", 4096), (5, "lose 2%; delay 10ms", 4096)]
+    {
+        run(&format!(
+            "{}; links carry 20 Mbit/s behind 400 KiB; {faults}; {}; pass 2s; expect 1800 more delivered within 3s",
+            unicast_nodes(&format!("links take {latency}ms"), kib),
+            import(1, 5000)
+        ));
+    }
+}
+
+#[test]
+fn the_way_to_a_farther_majority_is_not_taken_for_a_queue() {
+    for idle in ["0ms", "200s"] {
+        run(&format!(
+            "{}; links carry 40 Mbit/s behind 400 KiB; client 8 submits 5 values; expect clients done within 9s; \
+             crash acceptor 2; lose 1%; pass {idle}; {}; expect clients done within 4s",
+            unicast_nodes("hosts 1 and 3 are 20ms apart; hosts 2 and 3 are 20ms apart", 4096),
+            import(9, 4000)
+        ));
+    }
+}
+
+#[test]
+fn a_policer_is_filled_and_drops_little() {
+    run(&format!(
+        "{}; links carry 20 Mbit/s behind a policer; {}; pass 2s; begin counting; \
+         expect 3500 more delivered within 3s; expect at most 700 drops",
+        nodes("calm", 4096),
+        import(11, 8000)
+    ));
+}
+
+#[test]
+fn a_distant_node_that_was_cut_off_catches_up_under_load() {
+    run(&format!(
+        "{}; 3 learners; pass 3s; acceptor 3 receives 20 Mbit/s behind 200 KiB; {} at 800/s; pass 1s; \
+         acceptor 3 is cut off; pass 3s; heal; expect all delivered within 5s",
+        unicast_nodes("hosts 1 and 3 are 40ms apart; hosts 2 and 3 are 40ms apart", 208),
+        import(11, 6400)
+    ));
+}
