@@ -130,12 +130,16 @@ impl Proposer {
         }
         let (next, allowed) = (self.leader.sent_until, self.leader.sender.path.carries(LEADER_BACKLOG));
         let backlog = proposed_until.saturating_sub(next) * self.packet_length(next).max(packet) as u64;
+        let least_backlog = BACKLOG_MIN * self.leader.sender.path.unit();
+        // With many copies, even the first credit could make other calls wait for seconds.
+        let least =
+            if self.leader.sender.path.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
         AckLimits {
             space: self.space,
-            free: free.min((3 * allowed).max(2 * FIRST_WINDOW as u64) / packet as u64),
+            free: free.min((3 * allowed).max(least) / packet as u64),
             packet,
             is_path_full: self.leader.sender.path.is_limiting(),
-            is_backlogged: backlog > allowed.max(BACKLOG_MIN * self.leader.sender.path.unit()),
+            is_backlogged: backlog > allowed.max(least_backlog),
         }
     }
 }
