@@ -30,6 +30,27 @@ fn count_once(node: Node) -> u64 {
 }
 
 #[test]
+fn an_output_file_is_not_continued_from_a_directory_that_went_back() {
+    let cluster = Cluster::with("1", SETTINGS);
+    let [data, copy, file] = ["data", "copy", "order"].map(|name| path(&cluster, name));
+    let copy_directory =
+        |from, to| assert!(Command::new("cp").args(["-a", from, to]).status().unwrap().success());
+    let resume = || cluster.role("learner", 9, &["--until-now", "--output", &file]).ends();
+    let serve = |values: &[&str]| {
+        let node = embed(&cluster, 1, "data");
+        values.iter().for_each(|value| drop(cluster.client(9, value, &[]).succeeds()));
+        (resume(), node).0
+    };
+    assert_eq!(serve(&["kept\n"]).code, Some(0));
+    copy_directory(&data, &copy);
+    assert_eq!(serve(&["lost\n"]).code, Some(0));
+    fs::remove_dir_all(&data).unwrap();
+    copy_directory(&copy, &data);
+    refuses(serve(&["new\n"; 3]), 65, "lacks values that this process has seen decided");
+    assert_eq!(fs::read_to_string(&file).unwrap(), "kept\nlost\n");
+}
+
+#[test]
 fn a_survivor_serves_alone_also_after_a_recovery_that_waits_for_the_lost_hosts() {
     let cluster = Cluster::with("1 2", SETTINGS);
     let lost = embed(&cluster, 1, "lost");

@@ -1,5 +1,6 @@
 //! The standard streams: a client's input and a learner's output.
 
+mod checksum_file;
 pub mod output_file;
 pub mod stdin;
 pub mod stdout;

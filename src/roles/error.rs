@@ -60,6 +60,7 @@ impl CommandError {
     pub fn stopped(stop: Stop, sentence: String) -> CommandError {
         let status = match stop {
             Stop::OtherLog { .. }
+            | Stop::SetBack
             | Stop::Recovered { .. }
             | Stop::LiveLog { .. }
             | Stop::Misplaced { .. }

@@ -97,7 +97,7 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         FormatArg::Json => ValueFormat::Json,
     };
     let mut reactor = Reactor::open(args.role.id.number, ReactorOwner::Program)?;
-    let resumed = match &args.output {
+    let Resumption { position, checksum } = match &args.output {
         Some(path) => print_to_file(&mut reactor, path, format, args.after.is_some()).map_err(|error| {
             let sentence = format!("{}: {error}", path.display());
             if error.kind() == ErrorKind::InvalidData {
@@ -108,10 +108,10 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         })?,
         None => {
             reactor.print_to(Stdout::open().map_err(|error| format!("paxos: no stdout: {error}"))?);
-            None
+            Resumption::default()
         }
     };
-    let from = resumed.or(args.after.map(Position::next)).or(args.from.unwrap_or(Some(Position::START)));
+    let from = position.or(args.after.map(Position::next)).or(args.from.unwrap_or(Some(Position::START)));
     let mut finish = Finish {
         idle: args.until_idle.map(clock::nanos),
         // With `--from oldest` the learner first waits half a second for the acceptors to say what they keep.
@@ -121,9 +121,9 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
         is_complete: false,
     };
     let learner = |setup| {
-        HostedRole::Learner(Some(Box::new(
-            Learner::new(setup, format, from).passive(args.passive).auto(args.role.id.is_auto),
-        )))
+        let learner = Learner::new(setup, format, from).passive(args.passive).auto(args.role.id.is_auto);
+        let learner = if args.output.is_some() { learner.resumable(checksum) } else { learner };
+        HostedRole::Learner(Some(Box::new(learner)))
     };
     reactor.add(&conf, Role::Learner, learner)?;
     let is_finite = args.until_now || args.until_idle.is_some();
@@ -183,6 +183,9 @@ fn explain(stop: Stop, args: &LearnerArgs) -> String {
             "{stop}. To start at another position, first move {0} and {0}.position aside",
             path.display()
         ),
+        (Stop::SetBack, Some(path)) => {
+            format!("{stop}. For that, move {0} and {0}.position aside", path.display())
+        }
         (Stop::Trimmed { next, .. }, None) if args.from == Some(None) => format!(
             "the acceptors trimmed instance {next} before this learner could read it. Raise `keep` in the \
              configuration, lower the load, or read the output faster"
@@ -191,17 +194,23 @@ fn explain(stop: Stop, args: &LearnerArgs) -> String {
     }
 }
 
-/// Returns the position at which the file ends, unless this is the first run with it.
+/// What an earlier run with the same `--output` file has stored.
+#[derive(Default)]
+struct Resumption {
+    position: Option<Position>,
+    checksum: Option<(Position, u64)>,
+}
+
 fn print_to_file(
     reactor: &mut Reactor,
     path: &Path,
     format: ValueFormat,
     appends: bool,
-) -> io::Result<Option<Position>> {
+) -> io::Result<Resumption> {
     let file = OutputFile::open(path, format, appends)?;
-    let position = file.position();
+    let resumption = Resumption { position: file.position(), checksum: file.checksum() };
     reactor.print_to(Stdout::to_file(file)?);
-    Ok(position)
+    Ok(resumption)
 }
 
 /// Ends a learner with `--until-now` or `--until-idle`.

@@ -215,6 +215,7 @@ impl Failure {
             Stop::Ended | Stop::Numbers => FailureKind::SessionEnded,
             Stop::Trimmed { .. } | Stop::Missed { .. } => FailureKind::Trimmed,
             Stop::OtherLog { .. }
+            | Stop::SetBack
             | Stop::Recovered { .. }
             | Stop::Misplaced { .. }
             | Stop::LiveLog { .. }

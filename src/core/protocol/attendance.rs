@@ -124,6 +124,11 @@ impl Attendance {
         }
     }
 
+    /// When that leader was heard last.
+    pub fn leader_heard(&self) -> Nanos {
+        self.leader.map_or(0, |(_, heard)| heard)
+    }
+
     /// Takes the leader's verdict. A refusal stops a newcomer. Returns whether to tick at once.
     pub fn hears_verdict(
         &mut self,

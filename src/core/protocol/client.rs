@@ -25,6 +25,7 @@ use alloc::vec;
 use alloc::vec::Vec;
 
 use super::attendance::Attendance;
+use super::leader_lag::LeaderLag;
 use super::notice::Stop;
 use super::outbox::{Outbox, To};
 use super::safety::identity::IdentityCheck;
@@ -146,6 +147,11 @@ pub struct Client {
     log_id: u32,
     log_heard: Nanos,
     leader: Option<Ballot>,
+    /// The highest ballot of the leaders before that one.
+    former_leader: Option<Ballot>,
+    lag: LeaderLag,
+    /// Only an answer to this packet or a later one shows that the leader still lags.
+    lag_asked_from: u64,
     /// Where the leader is. The client sends entries straight there, which spares the other
     /// proposers. If the leader is not known, or does not answer, it sends them to the group of all
     /// proposers.
@@ -211,6 +217,9 @@ impl Client {
             log_id: 0,
             log_heard: 0,
             leader: None,
+            former_leader: None,
+            lag: LeaderLag::default(),
+            lag_asked_from: 0,
             direct: None,
             is_overdue: false,
             direct_failures: 0,

@@ -4,6 +4,7 @@
 //! learner asks.
 
 mod attending;
+mod earlier_run;
 mod log_end;
 mod members;
 mod read_rounds;
@@ -54,6 +55,7 @@ pub struct Learner {
     attendance: Attendance,
     /// It copies the log for a backup, which may ask replicas for a state.
     is_copying: bool,
+    is_resumable: bool,
     learned: LearnedLog,
     catch_up: CatchUpTimer,
     reader: ReadReporter,
@@ -107,6 +109,7 @@ impl Learner {
             identity: IdentityCheck::new(&setup),
             attendance: Attendance::new(&setup, 0),
             is_copying: false,
+            is_resumable: false,
             learned: LearnedLog::new(&setup, format, from),
             catch_up: CatchUpTimer::for_window(&setup),
             reader: ReadReporter::default(),
@@ -259,7 +262,7 @@ impl Learner {
 
     /// Asks the leader, in the next turn, how far the log goes now.
     pub fn ask_for_end(&mut self) {
-        self.end.ask_again();
+        self.end.ask_again(self.delivered_until());
         self.asks = true;
     }
 
@@ -444,15 +447,22 @@ impl Process for Learner {
                 if packet.has(flags::ASK) {
                     self.reader.asked_behind(ballot, body.proposed_until.get());
                 }
+                if ballot < self.reader.ballot() || body.proposed_until.get() < self.seen_until() {
+                    self.hears_lag(now, body, out);
+                } else {
+                    self.end.lag.end();
+                }
                 if ballot >= self.reader.ballot() {
-                    self.end.hears_leader(body);
+                    self.hears_end(body);
                     self.attendance.hears_leader(now, packet.sender);
                 }
             }
             Body::ReadIndex(..) => self.hears_voter(from, packet),
             Body::JoinAnswer(body, told) if packet.header.log.get() != 0 => {
                 self.hears_voter(from, packet);
-                if let Some(until) = self.end.hears_acceptor(now, packet.sender.id, body, told) {
+                if let Some(until) =
+                    self.end.hears_acceptor(now, (packet.sender, packet.header.sequence()), body, told)
+                {
                     self.learned.refuse_beyond(until.max(self.learned.window().known()));
                 }
             }
@@ -536,7 +546,7 @@ impl Process for Learner {
         };
         while !stops(&self.learned, out) && self.learned.deliver(out.output()) {}
         self.check_start(out);
-        out.output().position = self.position();
+        self.tell_position(out.output());
         let conflict = self.learned.conflict().map(|instance| Stop::Conflict { instance });
         if let Some(stop) = conflict.or(self.learned.refusal()).or(self.successor().map(|_| Stop::Moved)) {
             return out.stop(stop);
@@ -574,6 +584,7 @@ impl Process for Learner {
             learned,
             is_paused,
             omitted_log,
+            is_resumable: self.is_resumable,
             ..Learner::new(setup, ValueFormat::Value, None)
         };
     }

@@ -22,6 +22,7 @@ pub mod client;
 pub mod election;
 pub mod flow;
 pub mod json_line;
+mod leader_lag;
 pub mod learner;
 pub mod notice;
 pub mod outbox;

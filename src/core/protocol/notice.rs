@@ -45,6 +45,8 @@ pub enum Stop {
     Numbers,
     /// The acceptors began a new log, and this process belongs to the former one.
     OtherLog { own: u32, new: u32 },
+    /// A client or learner: the log has kept its id, but lacks what this process has seen decided.
+    SetBack,
     /// An acceptor: `paxos recover` on the node `survivor` has replaced its log.
     Recovered { survivor: u16, own: u32, new: u32 },
     /// An acceptor: a majority has decided other batches below this instance. Its host sets the log aside.
@@ -364,6 +366,11 @@ impl fmt::Display for Stop {
                  groups or addresses that the cluster does not use. To give up that log and all values since \
                  the backup, stop all its processes, move their data directories aside, and start this \
                  acceptor again"
+            ),
+            Stop::SetBack => f.write_str(
+                "the cluster's log lacks values that this process has seen decided, as if the acceptors' disks \
+                 went back to snapshots. Keep its input, output or state, which may be the last copy of those \
+                 values. A new run without the old position or state follows the present log",
             ),
             Stop::Conflict { instance } => write!(
                 f,

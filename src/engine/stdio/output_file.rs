@@ -7,6 +7,7 @@
 //! There are two such bookmarks. The latest is written in every turn without a sync, and holds as long
 //! as the system stays up. The other follows a sync of the output, and serves after a power failure.
 
+use super::checksum_file::ChecksumFile;
 use paxos_core::protocol::json_line::JSON_LOG_ID;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::succession::PositionRecord;
@@ -49,6 +50,12 @@ struct Record {
     synced: Bookmark,
 }
 
+impl Bookmark {
+    fn position(&self) -> Option<Position> {
+        (self.has_position != 0).then(|| self.position.into())
+    }
+}
+
 impl Record {
     fn checksum(&self) -> u64 {
         wire::checksum(VERSION, &self.as_bytes()[size_of::<U64>()..])
@@ -60,6 +67,7 @@ pub struct OutputFile {
     file: File,
     record_file: File,
     record: Record,
+    checksums: ChecksumFile,
     /// The bytes of the file that this run has yet to produce again.
     repeated: std::ops::Range<u64>,
     /// The place of the first of them in its line.
@@ -122,6 +130,7 @@ impl OutputFile {
             file,
             record_file,
             record,
+            checksums: ChecksumFile::open(path, record.latest.position()),
             repeated,
             column: 0,
             synced_at: Instant::now(),
@@ -134,7 +143,17 @@ impl OutputFile {
 
     /// Where the learner must start. `None`: this is its first run.
     pub fn position(&self) -> Option<Position> {
-        (self.record.latest.has_position != 0).then(|| self.record.latest.position.into())
+        self.record.latest.position()
+    }
+
+    /// That position with the checksum of its batch, unless an earlier release has stored it.
+    pub fn checksum(&self) -> Option<(Position, u64)> {
+        self.checksums.latest()
+    }
+
+    /// Call it before the [commit](OutputFile::commit) of this position.
+    pub(super) fn note_checksum(&mut self, position: Position, checksum: u64) {
+        self.checksums.note(position, checksum);
     }
 
     /// How many bytes the file has after the last value that the learner has delivered.
@@ -228,6 +247,7 @@ impl OutputFile {
     /// Makes the output durable, and then its bookmark.
     pub(super) fn sync(&mut self) -> io::Result<()> {
         self.file.sync_data()?;
+        self.checksums.sync();
         self.record.synced = self.record.latest;
         self.save()?;
         self.record_file.sync_data()?;

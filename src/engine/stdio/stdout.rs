@@ -99,6 +99,9 @@ impl Stdout {
         });
         let written = self.write_all(missing, pause)?;
         if let (Written::All, Some(tracker)) = (written, &mut self.tracker) {
+            if let Some((position, checksum)) = output.position.zip(output.checksum) {
+                tracker.note_checksum(position, checksum);
+            }
             tracker.commit(output.len(), output.position)?;
             self.is_cut = false;
         }

@@ -311,9 +311,7 @@ impl ArchiverHost<'_> {
     fn explain(&self, end: ArchiverEnd) -> CommandError {
         let status = match end {
             ArchiverEnd::Unreadable(error) => return archive_error(self.path)(*error),
-            ArchiverEnd::OtherLog { .. } | ArchiverEnd::Conflict(_) | ArchiverEnd::SetBack(_) => {
-                ExitStatus::OrderOver
-            }
+            ArchiverEnd::OtherLog { .. } => ExitStatus::OrderOver,
             ArchiverEnd::Moved => ExitStatus::Trimmed,
         };
         CommandError { status, sentence: format!("{}: {end}", self.path.display()) }

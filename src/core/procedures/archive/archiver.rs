@@ -24,6 +24,7 @@ use crate::procedures::backup::contents::Contents;
 use crate::procedures::backup::file::Sighting;
 use crate::procedures::backup::{BackupOptions, TransferId};
 use crate::protocol::learner::Learner;
+use crate::protocol::safety::continuity::EarlierRun;
 use crate::protocol::safety::succession::LogPhase;
 use crate::protocol::{Nanos, Setup};
 use crate::pure_std::io;
@@ -119,8 +120,6 @@ pub struct Archiver<D: Directory, S: ArchiveSource> {
     durable: Timestamp,
     /// The same for what a restore brings back.
     restorable: Timestamp,
-    /// How often in a row the leader's log has ended before the archive's.
-    low_answers: u64,
     gaps: u64,
     failures: u64,
     actions: VecDeque<ArchiverAction>,
@@ -134,8 +133,8 @@ struct Pass {
     has_begun: bool,
     /// The pass fetches a full backup.
     fetch: Option<Fetch>,
-    /// An instance near the end of the archive and the checksum of its batch, which the cluster must repeat.
-    witness: Option<(u64, u64)>,
+    /// What the archive has of the log. The learner stops if the cluster lacks that.
+    archived: EarlierRun,
     /// The next instance for the segments. `None`: they begin once a full backup has the older log.
     next: Option<u64>,
     /// The pass had to skip to this instance.
@@ -144,8 +143,6 @@ struct Pass {
     progressed: Nanos,
     /// The last question for the end of the log.
     asked: (Nanos, Timestamp),
-    /// The archive had the instances below this one then.
-    asked_with: u64,
     /// The segments have reached an answer, so no gap is left to find.
     has_caught_up: bool,
     /// A write has failed, and the pass only waits for this time.
@@ -181,7 +178,6 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             fetched: Timestamp(0),
             durable: Timestamp(0),
             restorable: Timestamp(0),
-            low_answers: 0,
             audit: Audit::new(),
             upkeep: Upkeep::new(),
             gaps: 0,
@@ -195,14 +191,13 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         self.actions.retain(|action| !matches!(action, ArchiverAction::Reopen));
         self.pass = Pass { progressed: now.steady, asked: (now.steady, now.time()), ..Pass::default() };
         self.resume(now)?;
-        self.pass.asked_with = self.pass.next.unwrap_or(0);
         self.aim_pass(now);
         Ok(())
     }
 
     /// The learner for the pass that has just begun.
     pub fn learner(&self, setup: Setup) -> Learner {
-        Learner::copying(setup).copying_from(self.pass.from).passive(true)
+        Learner::copying(setup).copying_from(self.pass.from).continuing(self.pass.archived).passive(true)
     }
 
     /// Returns the next thing to do. Call it after every turn, until it returns nothing or reopens.
@@ -212,18 +207,12 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         let mut budget = self.options.step_bytes;
         for (instance, batch) in learner.take_batches() {
             budget += 2 * batch.as_bytes().len() as u64;
-            self.copy(now, instance, batch)?;
+            self.copy(now, instance, batch);
         }
         if matches!(learner.phase(), LogPhase::Ended { .. }) {
             return Err(ArchiverEnd::Moved);
         }
-        let is_compared = self.pass.witness.is_none_or(|(instance, _)| instance < learner.delivered_until());
-        self.upkeep.is_confirmed |= has_settled(learner) && is_compared;
-        // A leader that was deposed may answer for a while before it notices.
-        let patience = self.options.intervals.silence / 3 + 2 * self.options.backup.suspect;
-        if self.low_answers * self.options.intervals.short >= patience {
-            return Err(ArchiverEnd::SetBack(self.pass.asked_with));
-        }
+        self.upkeep.is_confirmed |= has_settled(learner) && learner.has_passed_earlier_run();
         if self.actions.is_empty() {
             match self.pass.retry_at {
                 Some(at) if now.steady >= at => self.actions.push_back(ArchiverAction::Reopen),
@@ -278,12 +267,9 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         Ok(())
     }
 
-    fn copy(&mut self, now: Now, instance: u64, batch: Batch<'_>) -> Result<(), ArchiverEnd> {
-        if self.pass.witness.is_some_and(|(at, sum)| at == instance && sum != checksum(batch)) {
-            return Err(ArchiverEnd::Conflict(instance));
-        }
+    fn copy(&mut self, now: Now, instance: u64, batch: Batch<'_>) {
         if self.pass.retry_at.is_some() {
-            return Ok(());
+            return;
         }
         self.pass.progressed = now.steady;
         // Only the first batch of a pass can skip instances, so a full backup can begin with it.
@@ -302,7 +288,6 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
                 .append(now.steady, (instance, batch), sighting)
                 .unwrap_or_else(|error| self.fail(now, error));
         }
-        Ok(())
     }
 
     fn advance(&mut self, now: Now, learner: &mut Learner, budget: u64) -> io::Result<()> {
@@ -335,7 +320,9 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         if self.full.is_some() {
             return Ok(()); // it has its own timeouts
         }
-        let is_silent = now.steady - self.pass.progressed >= intervals.silence;
+        // A leader that lacks the end of the archive gives no answer, and the learner needs time to judge it.
+        let is_silent =
+            now.steady - self.pass.progressed >= intervals.silence.max(6 * self.options.backup.suspect);
         if is_silent {
             self.warn(ArchiverWarning::Silence);
         }
@@ -359,15 +346,12 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         if !learner.has_copied_all() {
             return;
         }
-        // An archive has all of a log that was set back, but none of its new values.
-        let is_low = learner.leader_end().is_some_and(|end| end < self.pass.asked_with);
-        if !is_low && *self.pass.next.get_or_insert(delivered) == delivered {
+        if *self.pass.next.get_or_insert(delivered) == delivered {
             (self.fetched, self.pass.progressed) = (self.pass.asked.1, now.steady);
             self.pass.has_caught_up = true;
         }
         if now.steady - self.pass.asked.0 >= self.options.intervals.short {
-            self.low_answers = if is_low { self.low_answers + 1 } else { 0 };
-            (self.pass.asked, self.pass.asked_with) = ((now.steady, now.time()), self.pass.next.unwrap_or(0));
+            self.pass.asked = (now.steady, now.time());
             learner.ask_for_end();
         }
     }
@@ -397,8 +381,4 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
 /// Until then the learner may still go over to another log.
 fn has_settled(learner: &Learner) -> bool {
     learner.delivered_until() > 0 || learner.has_read_to_end()
-}
-
-fn checksum(batch: Batch<'_>) -> u64 {
-    wire::checksum(0, batch.as_bytes())
 }

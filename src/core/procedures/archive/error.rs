@@ -72,14 +72,7 @@ pub enum Flaw {
 #[derive(Debug)]
 pub enum ArchiverEnd {
     Unreadable(Box<ArchiveError>),
-    OtherLog {
-        own: u32,
-        new: u32,
-    },
-    /// The cluster has another batch for this instance than the archive.
-    Conflict(u64),
-    /// The cluster's log ends before this instance, up to which the archive has it.
-    SetBack(u64),
+    OtherLog { own: u32, new: u32 },
     Moved,
 }
 
@@ -229,16 +222,6 @@ impl fmt::Display for ArchiverEnd {
                 f,
                 "this is the archive of log {own:08x}, but the cluster has log {new:08x}, as after a restore or a \
                  recovery. {REMEDY}"
-            ),
-            ArchiverEnd::Conflict(instance) => write!(
-                f,
-                "the cluster has other values in instance {instance} than this archive, as if its disks were set \
-                 back to a copy. {REMEDY}"
-            ),
-            ArchiverEnd::SetBack(until) => write!(
-                f,
-                "the cluster's log ends before instance {until}, which this archive has reached, as if its disks \
-                 were set back to a copy. {REMEDY}"
             ),
             ArchiverEnd::Moved => {
                 write!(f, "the order has moved to another cluster. {REMEDY}, with the new configuration")

@@ -4,7 +4,7 @@ use super::super::flow::cost;
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::Outbox;
 use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos};
-use crate::limits::FIRST_WINDOW;
+use crate::limits::{FIRST_WINDOW, MS};
 use core::net::SocketAddr;
 use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;
@@ -14,6 +14,10 @@ use zerocopy::FromZeros;
 /// random ones. So if two starts were told the same latest session, the later one has the larger
 /// number.
 const ABOVE_BITS: u32 = 36;
+
+/// A deposed leader steps down by its own `suspect`, which may still be this default while a client has
+/// a shorter one. A client hears no acceptors that could tell it better.
+const LEADER_SUSPECT: Nanos = 5_000 * MS;
 
 impl Client {
     /// Whether an ack is of the log in which this client's values are decided. Until the first
@@ -44,10 +48,15 @@ impl Client {
         }
         self.heard = Some((now, AcceptorsHeard { heard: ack.heard.get(), blank: ack.blank.get() }));
         let ballot = ack.ballot.get();
-        if !packet.has(flags::LEADING) || self.leader.is_some_and(|leader| ballot < leader) {
+        if !packet.has(flags::LEADING) {
             return;
         }
         if self.leader != Some(ballot) {
+            // Ballots go back together with the acceptors' disks, so a higher one counts only while it is heard.
+            if Some(ballot) < self.leader && now < self.attendance.leader_heard() + self.setup.suspect {
+                return;
+            }
+            self.former_leader = self.former_leader.max(self.leader);
             // The new leader knows only what is decided. The client submits everything else to it
             // again.
             self.leader = Some(ballot);
@@ -101,12 +110,15 @@ impl Client {
         self.ack_sequence = sequence;
         let decided = record.decided_until.get().min(self.closed_until);
         let received = record.received_until.get().min(self.closed_until);
+        if received < self.ack.received_until.get() {
+            if received < self.decided_until {
+                return self.hears_lag(now, record, out);
+            }
+            self.sent_until = self.sent_until.min(received); // it forgot us: begin where it stands
+        }
         if received > self.ack.received_until.get() || decided > self.decided_until {
             self.progressed = true;
             self.sender.rto.answered(now, record.heard_until());
-        }
-        if received < self.ack.received_until.get() {
-            self.sent_until = self.sent_until.min(received.max(decided)); // it forgot us: begin where it stands
         }
         // Only an entry that came later than all before it measures a round trip. An entry below waited for others.
         if let Some(last) = record.top().checked_sub(1)
@@ -128,6 +140,23 @@ impl Client {
             self.former = record.former_values.get();
         }
         self.advance(decided);
+    }
+
+    /// The leader lacks an entry that this client has forgotten, so it can decide no later one (invariant 40).
+    ///
+    /// A leader acknowledges nothing before it has learned all that lower ballots have decided. So one
+    /// that outranks all former leaders has lost that entry for certain. Any other may just be deposed.
+    #[cold]
+    fn hears_lag(&mut self, now: Nanos, record: &AckRecord, out: &mut Outbox) {
+        let mut is_lost = self.former_leader.is_some() && self.former_leader < self.leader;
+        if record.heard_until() > self.lag_asked_from {
+            self.lag_asked_from = out.sequence();
+            is_lost |=
+                self.lag.note(now, self.decided_until, self.setup.suspect.max(LEADER_SUSPECT)).is_some();
+        }
+        if is_lost {
+            out.stop(Stop::SetBack);
+        }
     }
 
     /// Whether the leader holds clients back until a replica saves its state.

@@ -39,19 +39,21 @@ impl Learner {
         self.attendance.traits = self.attendance.traits & !bit | if is_set { bit } else { 0 };
     }
 
-    /// The flag of its greetings. It asks until a leader has said how far the log goes.
+    /// The flag of its greetings. It asks until a leader has said how far the log goes, and while the
+    /// leader seems to be behind. An idle cluster would tell a quiet learner too seldom.
     #[inline]
     pub(super) fn question(&self) -> u8 {
-        if self.end.told().is_none() || self.lacks_list { flags::ASK } else { 0 }
+        if self.end.told().is_none() || self.end.lag.has_begun() || self.lacks_list { flags::ASK } else { 0 }
     }
 
     /// Greets the servers if that is due.
     pub(super) fn attend(&mut self, now: Nanos, out: &mut Outbox) {
         let is_plain = self.link.is_none() && self.controls.saved.is_none() && !self.is_copying;
-        // Only the acceptors' heartbeats can tell that its start position lies in the future.
-        let awaits_start = self.has_read_to_end() && !self.learned.has_arrived();
+        // Only the acceptors' heartbeats can tell that the log ends before this learner's position.
+        let needs_acceptors =
+            self.has_read_to_end() && self.position().is_none() || self.end.lag.has_lasted();
         self.set_trait(traits::PLAIN, is_plain);
-        self.set_trait(traits::QUIET, is_plain && !awaits_start);
+        self.set_trait(traits::QUIET, is_plain && !needs_acceptors);
         let next = self.attendance.tick(now, self.question(), &mut self.identity, out);
         self.lacks_list = false;
         self.reader.asked();

@@ -1,7 +1,7 @@
 use super::super::safety::checkpoint::CheckpointWriter;
 use super::super::tests::{Driver, LOG, setup};
 use super::*;
-use wire::{Ballot, Checkpoint, EntryHeader, JoinAnswer, ProcessId, Repair, Retention};
+use wire::{Ballot, Checkpoint, EntryHeader, JoinAnswer, ProcessId, Repair, Retention, Watermark};
 use zerocopy::FromZeros;
 
 const FIRST: Ballot = Ballot::new(1, 1, 1);
@@ -35,16 +35,19 @@ fn decide(learner: &mut Driver<Learner>, instance: u64, ballot: Ballot, batch: &
 
 #[test]
 fn a_new_ballot_is_delivered_only_if_it_continues_the_same_history() {
-    for (again, printed, stop) in
-        [(1, &b"1\n3\n"[..], None), (2, b"1\n", Some(Stop::Conflict { instance: 0 }))]
-    {
+    for (again, printed, stop) in [
+        ([value(1), Vec::new()], &b"1\n3\n"[..], None),
+        ([value(2), Vec::new()], b"1\n", Some(Stop::Conflict { instance: 0 })),
+        ([value(1), value(2)], b"1\n", Some(Stop::Conflict { instance: 1 })),
+    ] {
         let mut learner = learner(Position::START);
         decide(&mut learner, 0, FIRST, &value(1));
         decide(&mut learner, 1, FIRST, &[]);
-        // This one takes the window's slot of instance 0.
-        decide(&mut learner, 2 * crate::limits::PIPELINE, SECOND, &[]);
+        // These take the window's slots of instances 0 and 1.
+        (0..2).for_each(|at| _ = decide(&mut learner, 2 * crate::limits::PIPELINE + at, SECOND, &[]));
         assert_eq!(decide(&mut learner, 2, SECOND, &value(3)), b"1\n");
-        assert_eq!(decide(&mut learner, 0, SECOND, &value(again)), printed);
+        assert_eq!(decide(&mut learner, 1, SECOND, &again[1]), b"1\n");
+        assert_eq!(decide(&mut learner, 0, SECOND, &again[0]), printed);
         assert_eq!(learner.out.stopping(), stop);
     }
 }
@@ -151,4 +154,68 @@ fn a_replica_that_begins_after_a_change_of_members_listens_to_the_new_voters() {
     let mut learner = learner(Position::START);
     learner.role.end.change_set(super::super::safety::quorum::Acceptors::new(&[7, 8]));
     assert_eq!(learner.role.link().acceptors(), 2);
+}
+
+/// For four suspicion times the leader of `FIRST` says that its log ends at `end`. Two acceptors have this
+/// promise and top.
+fn hear_leader(learner: &mut Driver<Learner>, end: u64, (promised, top): (Ballot, u64)) {
+    let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: FIRST.incarnation() };
+    let watermark = Watermark { ballot: FIRST.into(), decided_until: end.into(), proposed_until: end.into() };
+    let heartbeat =
+        JoinAnswer { ballot: promised.into(), life: 1.into(), top: top.into(), ..JoinAnswer::new_zeroed() };
+    for _ in 0..8 {
+        learner.now += learner.role.setup.suspect / 2;
+        (1..=2)
+            .for_each(|id| learner.hears(acceptor(id), 0, &heartbeat, [1_u64.to_be_bytes(); 3].as_bytes()));
+        learner.hears(leader, 0, &watermark, &[]);
+        learner.turn();
+    }
+}
+
+#[test]
+fn a_leader_that_stays_behind_stops_a_learner_only_if_a_majority_confirms_it_and_its_end() {
+    for (majority, stop) in [((FIRST, 1), Some(Stop::SetBack)), ((FIRST, 2), None), ((SECOND, 1), None)] {
+        let mut learner = learner(Position::START);
+        (0..2).for_each(|instance| _ = decide(&mut learner, instance, FIRST, &[]));
+        learner.role.ask_for_end();
+        hear_leader(&mut learner, 1, majority);
+        assert_eq!((learner.out.stopping(), learner.role.has_read_to_end()), (stop, false));
+    }
+}
+
+#[test]
+fn a_leader_with_a_lower_ballot_is_followed_only_if_a_majority_has_lost_the_higher_one() {
+    for (promised, is_followed) in [(FIRST, true), (SECOND, false)] {
+        let mut learner = learner(Position::START);
+        learner.role.reader.heard(SECOND, super::super::tests::address(Role::Proposer, 1));
+        hear_leader(&mut learner, 0, (promised, 0));
+        assert_eq!((learner.out.stopping(), learner.role.has_read_to_end()), (None, is_followed));
+    }
+}
+
+#[test]
+fn an_earlier_run_counts_only_in_its_own_log() {
+    use super::super::safety::continuity::{BatchChecksum, EarlierRun};
+    let last_batch = Some(BatchChecksum { instance: 0, checksum: BatchChecksum::of(&value(1)) });
+    for (log_id, until, batch, stop) in [
+        (LOG, 1, 1, None),
+        (LOG, 1, 2, Some(Stop::SetBack)),
+        (LOG, 2, 1, Some(Stop::SetBack)),
+        (LOG + 2, 2, 2, None),
+    ] {
+        let run = EarlierRun { log_id, until, last_batch };
+        let make = |setup| Learner::new(setup, ValueFormat::Value, Some(Position::START)).continuing(run);
+        let mut learner = Driver::new(setup(Role::Learner, 1, 1), make);
+        decide(&mut learner, 0, FIRST, &value(batch));
+        hear_leader(&mut learner, 1, (FIRST, 1));
+        assert_eq!(learner.out.stopping(), stop);
+    }
+}
+
+#[test]
+fn a_position_beyond_the_end_is_refused_although_an_acceptor_with_another_order_has_reached_it() {
+    let mut learner = learner(Position { log_id: LOG, instance: 0, index: 1 });
+    learner.role.learned.hears_decided(9);
+    hear_leader(&mut learner, 0, (FIRST, 0));
+    assert_eq!(learner.out.stopping(), Some(Stop::SetBack));
 }

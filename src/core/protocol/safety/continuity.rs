@@ -4,6 +4,9 @@
 //! can help a new leader decide other batches for delivered instances. Nobody can undo that, but the
 //! learner must not append the second history to the first. One ballot has one history. So when the
 //! ballot changes, the learner fetches its last batch again and compares, which costs a round trip.
+//! If that batch is a no-op, it then does the same with the last one that was none.
+//!
+//! A learner that resumes has no ballot to go by. It reads the last batch of its [`EarlierRun`] again.
 
 use wire::{Ballot, Batch};
 
@@ -13,10 +16,47 @@ const COMPARED: usize = 64;
 /// The length of a batch, and its first bytes.
 type Fingerprint = (usize, [u8; COMPARED]);
 
+/// What a process saw decided before its learner started.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EarlierRun {
+    /// In another log the rest says nothing.
+    pub log_id: u32,
+    /// The log must reach this instance.
+    pub until: u64,
+    pub last_batch: Option<BatchChecksum>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct BatchChecksum {
+    pub instance: u64,
+    pub checksum: u64,
+}
+
+impl EarlierRun {
+    /// Whether that run saw another batch for this instance.
+    #[inline]
+    pub fn contradicts(&self, log_id: u32, instance: u64, batch: Batch<'_>) -> bool {
+        self.last_batch.is_some_and(|last| {
+            last.instance == instance
+                && self.log_id == log_id
+                && last.checksum != BatchChecksum::of(batch.as_bytes())
+        })
+    }
+}
+
+impl BatchChecksum {
+    /// Files store this checksum, so it must never change.
+    pub fn of(batch: &[u8]) -> u64 {
+        wire::checksum(0, batch)
+    }
+}
+
 #[derive(Default)]
 pub struct ContinuityCheck {
     /// The last delivered batch that was no no-op: its instance and its fingerprint.
     last: Option<(u64, Fingerprint)>,
+    /// The last delivered no-op, until it is compared. Another history may have values in its place.
+    noop: Option<u64>,
     /// The ballot of the batch that was delivered last, or waits.
     ballot: Option<Ballot>,
     is_waiting: bool,
@@ -27,9 +67,14 @@ impl ContinuityCheck {
     /// Returns whether the next decided batch may be delivered now.
     #[inline]
     pub fn admit(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>) -> bool {
-        self.is_waiting |= self.ballot.replace(ballot) != Some(ballot) && self.last.is_some();
-        if !self.is_waiting && !batch.is_noop() {
-            self.last = Some((instance, fingerprint(batch)));
+        if self.ballot.replace(ballot) != Some(ballot) {
+            self.noop.take_if(|noop| self.last.is_some_and(|(last, _)| *noop < last));
+            self.is_waiting = self.last.is_some() || self.noop.is_some();
+        }
+        match self.is_waiting {
+            true => {}
+            false if batch.is_noop() => self.noop = Some(instance),
+            false => self.last = Some((instance, fingerprint(batch))),
         }
         !self.is_waiting
     }
@@ -37,21 +82,30 @@ impl ContinuityCheck {
     /// The instance that the learner must fetch again before it delivers more.
     #[inline]
     pub fn wanted(&self) -> Option<u64> {
-        self.last.as_ref().filter(|_| self.is_waiting).map(|(instance, _)| *instance)
+        if self.is_waiting { self.noop.or(self.last.as_ref().map(|(instance, _)| *instance)) } else { None }
     }
 
     /// Takes a batch that its sender knows to be decided.
     pub fn compare(&mut self, instance: u64, batch: Batch<'_>) {
-        if self.wanted() == Some(instance) {
-            self.is_broken |= self.last != Some((instance, fingerprint(batch)));
+        if self.wanted() != Some(instance) || self.is_broken {
+            return;
+        }
+        if self.noop.is_none() {
+            self.is_broken = self.last != Some((instance, fingerprint(batch)));
             self.is_waiting = self.is_broken;
+        } else if batch.is_noop() {
+            (self.noop, self.is_waiting) = (None, self.last.is_some());
+        } else {
+            self.is_broken = true;
         }
     }
 
     /// An acceptor keeps nothing below this instance, so nothing there can be compared.
     pub fn trim(&mut self, kept_from: u64) {
-        if !self.is_broken && self.last.take_if(|(instance, _)| *instance < kept_from).is_some() {
-            self.is_waiting = false;
+        if !self.is_broken {
+            self.last.take_if(|(instance, _)| *instance < kept_from);
+            self.noop.take_if(|instance| *instance < kept_from);
+            self.is_waiting &= self.last.is_some() || self.noop.is_some();
         }
     }
 

@@ -3,7 +3,7 @@
 mod start;
 
 use super::checkpoint::{CheckpointPlace, CheckpointReader, NoCheckpoint};
-use super::continuity::ContinuityCheck;
+use super::continuity::{ContinuityCheck, EarlierRun};
 use super::deliver::{Deliver, ValueFormat};
 use super::digest::Digest;
 use super::lineage::{Ancestor, Extent};
@@ -18,7 +18,7 @@ use super::succession::LogPhase;
 use super::value_list::{HEAD, Position, ValueList};
 use super::window::{InstanceWindow, SlotLayout};
 use crate::limits::ACCEPTORS_MAX;
-use crate::protocol::{Nanos, Outbox, Setup};
+use crate::protocol::{Nanos, Outbox, Setup, Stop};
 use core::ops::Range;
 use start::Start;
 use wire::{Batch, Body, Checkpoint, MemberList, Packet, flags};
@@ -53,6 +53,7 @@ pub struct LearnedLog {
     too_late: Option<(u64, Position)>,
     start: Start,
     continuity: ContinuityCheck,
+    pub earlier: EarlierRun,
     /// For a backup: the instances that were delivered and not taken yet.
     copied: Option<Range<u64>>,
     /// A backup needs no instance below, so it may begin at a later checkpoint than the oldest.
@@ -84,6 +85,7 @@ impl LearnedLog {
             too_late: None,
             start: Start { position: from, ..Start::default() },
             continuity: ContinuityCheck::default(),
+            earlier: EarlierRun::default(),
             copied: None,
             copies_from: 0,
         }
@@ -238,6 +240,11 @@ impl LearnedLog {
         self.window.watermark(count.ballot, count.decided_until);
     }
 
+    /// See [`InstanceWindow::forget_watermark`].
+    pub fn forget_watermark(&mut self) {
+        self.window.forget_watermark();
+    }
+
     /// Somebody says that every instance below is decided. That is a reason to ask for them.
     pub fn hears_decided(&mut self, until: u64) {
         self.window.heard(until);
@@ -388,6 +395,10 @@ impl LearnedLog {
             self.window.go_to(next);
             self.check_start();
             return true;
+        }
+        if self.earlier.contradicts(self.log.log_id(), instance, batch) {
+            self.start.refusal = Some(Stop::SetBack);
+            return false;
         }
         if !self.continuity.admit(instance, ballot, batch) {
             self.window.rewind(instance);

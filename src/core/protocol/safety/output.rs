@@ -18,6 +18,9 @@ const PIECES: usize = OUTPUT_TURN / SHORT;
 pub struct LineOutput {
     /// Where a learner resumes once these values are printed, if that is known.
     pub position: Option<Position>,
+    /// That of the batch at this position, if the learner is
+    /// [resumable](crate::protocol::learner::Learner::resumable) and has held it.
+    pub checksum: Option<u64>,
     copies: Vec<u8>,
     /// In the order in which they are printed. None is empty.
     pieces: Vec<OutputPiece>,
@@ -43,6 +46,7 @@ impl Default for LineOutput {
     fn default() -> LineOutput {
         LineOutput {
             position: None,
+            checksum: None,
             copies: Vec::with_capacity(2 * OUTPUT_TURN),
             pieces: Vec::with_capacity(2 * PIECES),
             length: 0,

@@ -372,6 +372,11 @@ impl InstanceWindow {
         self.watermark = (ballot, until);
     }
 
+    /// Lets the watermarks of lower ballots count again. Each holds for the batches of its own ballot.
+    pub(super) fn forget_watermark(&mut self) {
+        self.watermark = (Ballot::ZERO, 0);
+    }
+
     /// Takes a claim of what is decided that names no ballot.
     #[inline]
     pub fn heard(&mut self, decided_until: u64) {

@@ -20,9 +20,14 @@ fn run(path: &Path, until: u64) -> io::Result<()> {
         let mut output = LineOutput::default();
         output.print(|bytes| bytes.extend_from_slice(VALUES[instance as usize].as_bytes()));
         output.position = Some(Position { log_id: 7, instance: instance + 1, index: 0 });
+        output.checksum = Some(100 + instance);
         stdout.print(&output, &[], |_| false)?;
     }
     stdout.close().map(drop)
+}
+
+fn checksum(path: &Path) -> Option<u64> {
+    open(path).checksum().map(|(_, checksum)| checksum)
 }
 
 /// Leaves the files as a learner does that dies while it writes these bytes.
@@ -62,6 +67,7 @@ fn a_power_failure_costs_no_value_whatever_reached_the_disk() {
         file.save().unwrap();
         drop(file);
         fs::write(&path, left).unwrap();
+        assert_eq!(checksum(&path), Some(100));
         run(&path, 4).unwrap();
         assert_eq!(fs::read_to_string(path).unwrap(), VALUES.concat(), "{left:?}");
     }
@@ -149,4 +155,30 @@ fn a_file_that_was_rotated_behind_a_link_is_finished_after_a_crash() {
     fs::rename(&path, &rotated).unwrap();
     run(&link, 4).unwrap();
     assert_eq!([rotated, path].map(|path| fs::read_to_string(path).unwrap()).concat(), VALUES.concat());
+}
+
+#[test]
+fn a_checksum_counts_only_for_its_own_position_and_is_never_needed() {
+    let later = Position { log_id: 7, instance: 3, index: 0 };
+    for mishap in 0..5 {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, checksums] = ["order", "order.checksum"].map(|name| directory.path().join(name));
+        run(&path, 2).unwrap();
+        match mishap {
+            0 => open(&path).note_checksum(later, 9), // The learner dies before its commit.
+            1 => {
+                // An earlier release goes on.
+                let mut file = open(&path);
+                file.file.write_all(VALUES[2].as_bytes()).unwrap();
+                file.commit(VALUES[2].len(), Some(later)).unwrap();
+            }
+            2 => File::options().write(true).open(&checksums).unwrap().write_all_at(b"rot", 26).unwrap(),
+            3 => fs::remove_file(&checksums).and_then(|()| fs::create_dir(&checksums)).unwrap(),
+            _ => fs::remove_file(path.with_extension("position")).unwrap(),
+        }
+        assert_eq!(checksum(&path), (mishap == 0).then_some(101), "mishap {mishap}");
+        run(&path, 4).unwrap();
+        assert_eq!(fs::read_to_string(&path).unwrap(), VALUES.concat());
+        assert_eq!(checksum(&path), (mishap != 3).then_some(103));
+    }
 }

@@ -1,7 +1,7 @@
 //! What an archiver does with its directory beside writing: it reads the files back, and deletes.
 
 use super::audit::Audit;
-use super::{Archiver, ArchiverAction, Now, checksum};
+use super::{Archiver, ArchiverAction, Now};
 use crate::limits::MS;
 use crate::procedures::archive::checklist::Checklist;
 use crate::procedures::archive::retention::Expiry;
@@ -9,6 +9,7 @@ use crate::procedures::archive::{
     ArchiveError, ArchiveFile, ArchiveSource, ArchiverWarning, Catalog, DeletionCause, FileKind, Timestamp,
 };
 use crate::protocol::Nanos;
+use crate::protocol::safety::continuity::{BatchChecksum, EarlierRun};
 use crate::pure_std::io;
 use crate::replica::store::Directory;
 use alloc::vec::Vec;
@@ -73,12 +74,13 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             tail = self.read_tail(last);
         }
         self.take_changes();
-        let ((witness, current), end) = (tail.unwrap_or_default(), self.archive.catalog.end());
+        let ((last_batch, current), end) = (tail.unwrap_or_default(), self.archive.catalog.end());
         if self.fetched == Timestamp(0) || end < self.store.end {
             (self.fetched, self.durable) = (current, Timestamp(0));
         }
-        (self.store.end, self.pass.next, self.pass.witness) = (end, end, witness);
-        self.pass.from = witness.map(|(instance, _)| instance).or(end).unwrap_or(0);
+        (self.store.end, self.pass.next) = (end, end);
+        self.pass.archived = EarlierRun { log_id: self.archive.log_id, until: end.unwrap_or(0), last_batch };
+        self.pass.from = last_batch.map(|batch| batch.instance).or(end).unwrap_or(0);
         // An earlier run may have died before it synced the name of its last file.
         self.store.sync().unwrap_or_else(|error| self.fail(now, error));
         Ok(())
@@ -224,15 +226,16 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             self.upkeep.are_limits_stored || self.store.store_limits(self.options.retention).is_ok();
     }
 
-    /// Returns the [witness](super::Pass::witness) in this file, and when the archiver was up to date then.
-    fn read_tail(&mut self, file: ArchiveFile) -> Option<(Option<(u64, u64)>, Timestamp)> {
+    /// Returns the last batch in this file that is no no-op, and when the archiver was up to date then.
+    fn read_tail(&mut self, file: ArchiveFile) -> Option<(Option<BatchChecksum>, Timestamp)> {
         self.archive.try_file(file, |source| {
-            let (contents, mut reader, mut witness) = (source.contents()?, source.reader()?, None);
+            let (contents, mut reader, mut last) = (source.contents()?, source.reader()?, None);
             for instance in file.first..file.until {
                 let batch = reader.next_batch(&contents)?.filter(|batch| !batch.is_noop());
-                witness = batch.map(|batch| (instance, checksum(batch))).or(witness);
+                let checksum = batch.map(|batch| BatchChecksum::of(batch.as_bytes()));
+                last = checksum.map(|checksum| BatchChecksum { instance, checksum }).or(last);
             }
-            Ok((witness, Timestamp(reader.sighting().map_or(0, |sighting| sighting.current))))
+            Ok((last, Timestamp(reader.sighting().map_or(0, |sighting| sighting.current))))
         })
     }
 }

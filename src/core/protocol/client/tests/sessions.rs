@@ -90,3 +90,25 @@ fn a_client_that_has_drawn_its_id_goes_on_under_a_leader_that_admits_nobody() {
     hears_of_no_session(&mut bench);
     assert!(bench.role.knows_latest);
 }
+
+#[test]
+fn a_leader_that_lacks_decided_entries_stops_a_client_unless_it_may_be_deposed() {
+    // The leader's round, whether it answers new packets, and the tenths of `suspect` between its acks.
+    for (round, is_fresh, pause, stops_at) in
+        [(3, true, 5, Some(0)), (1, true, 5, Some(5)), (1, false, 5, None), (1, true, 30, None)]
+    {
+        let mut bench = Bench::told();
+        bench.offers(2, ROOM);
+        bench.submits();
+        bench.ack(ballot(2, 2), 1, 1, PLENTY);
+        let stopped = (0..20).position(|_| {
+            bench.now += pause * bench.role.setup.suspect / 10;
+            bench.role.probe(bench.now, &mut bench.out);
+            bench.submits();
+            let heard_until = if is_fresh { bench.out.sequence() } else { 1 };
+            bench.acks(ballot(round, 1), &[Bench::record_heard(0, &[], heard_until)]);
+            bench.out.stopping() == Some(Stop::SetBack)
+        });
+        assert_eq!(stopped, stops_at, "round {round}, {is_fresh}, {pause}");
+    }
+}

@@ -56,6 +56,13 @@ impl LearnedLog {
         (self.settled && self.log_id() != 0 && is_reached).then_some(end)
     }
 
+    /// A start position in this log shows that every instance below was decided.
+    #[inline]
+    pub fn start_until(&self) -> u64 {
+        let start = self.start.position.filter(|start| start.log_id == self.log_id());
+        start.map_or(0, |start| start.instance.saturating_add(u64::from(start.index > 0)))
+    }
+
     /// Classifies a position by what was read so far. The bounds of the log are not considered.
     pub fn place(&self, position: Position) -> Place {
         place(position, self.sessions(), Extent::unbounded(self.log_id()))

@@ -1,0 +1,58 @@
+//! A learner that continues an earlier run checks that the log has what that run saw (invariant 40).
+//!
+//! Disks that go back to snapshots keep the id of their log, so a position alone still looks valid.
+
+use super::super::safety::continuity::{BatchChecksum, EarlierRun};
+use super::super::safety::output::LineOutput;
+use super::super::safety::value_list::Position;
+use super::Learner;
+
+impl Learner {
+    /// Makes it stop with [`Stop::SetBack`](super::Stop::SetBack) if the log lacks what this run saw.
+    #[must_use]
+    pub fn continuing(mut self, run: EarlierRun) -> Learner {
+        self.learned.earlier = run;
+        self
+    }
+
+    /// Makes it keep [`LineOutput::checksum`] current. `stored` is what an earlier run left there,
+    /// together with the position at which this one starts.
+    #[must_use]
+    pub fn resumable(mut self, stored: Option<(Position, u64)>) -> Learner {
+        self.is_resumable = true;
+        self.continuing(stored.map_or_else(EarlierRun::default, |(position, checksum)| EarlierRun {
+            log_id: position.log_id,
+            until: 0, // The start position says that.
+            last_batch: Some(BatchChecksum { instance: position.instance, checksum }),
+        }))
+    }
+
+    /// Whether it has passed the last batch of the earlier run, or knows of none.
+    pub fn has_passed_earlier_run(&self) -> bool {
+        self.learned.earlier.last_batch.is_none_or(|batch| batch.instance < self.delivered_until())
+    }
+
+    /// This process has seen every instance below decided, in this run or the earlier one.
+    #[inline]
+    pub(super) fn seen_until(&self) -> u64 {
+        self.delivered_until().max(self.earlier_until()).max(self.learned.start_until())
+    }
+
+    #[inline]
+    pub(super) fn earlier_until(&self) -> u64 {
+        let EarlierRun { log_id, until, .. } = self.learned.earlier;
+        if log_id == self.log_id() { until } else { 0 }
+    }
+
+    /// Tells the output where a later run resumes. The window still holds the batches of this turn.
+    #[inline]
+    pub(super) fn tell_position(&self, output: &mut LineOutput) {
+        let position = self.position();
+        if self.is_resumable && position != output.position {
+            let here = position.filter(|position| position.log_id == self.log_id());
+            let batch = here.and_then(|position| self.learned.window().decided(position.instance));
+            output.checksum = batch.map(|(_, bytes)| BatchChecksum::of(bytes));
+        }
+        output.position = position;
+    }
+}

@@ -1,0 +1,114 @@
+//! `FILE.checksum`, by which a resumed `--output` file notices that the log has changed (invariant 40).
+//!
+//! It pairs the positions of `FILE.position` with the checksums of their batches. That file has no
+//! room for them, because earlier releases refuse any other length. Those releases also move on
+//! without this file, so a checksum counts only for its exact position.
+//!
+//! A learner that cannot use this file works without the comparison.
+
+use paxos_core::protocol::safety::succession::PositionRecord;
+use paxos_core::protocol::safety::value_list::Position;
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use zerocopy::byteorder::big_endian::U64;
+use zerocopy::{FromBytes, Immutable, IntoBytes};
+
+/// The version of [`Record`] seeds its own checksum.
+const VERSION: u64 = 1;
+
+#[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Entry {
+    position: PositionRecord,
+    checksum: U64,
+}
+
+/// The content of the file, within one sector. It is written before `FILE.position`, so each of the
+/// two bookmarks has its new entry here, and then the one that a crash may leave in force.
+#[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Record {
+    checksum: U64,
+    latest: [Entry; 2],
+    synced: [Entry; 2],
+}
+
+impl Record {
+    fn checksum(&self) -> u64 {
+        wire::checksum(VERSION, &self.as_bytes()[size_of::<U64>()..])
+    }
+}
+
+pub(super) struct ChecksumFile {
+    path: PathBuf,
+    file: Option<File>,
+    record: Record,
+    has_warned: bool,
+}
+
+impl ChecksumFile {
+    /// Opens or creates the file of this output, and keeps only the entry for the position that it resumes at.
+    pub fn open(output: &Path, position: Option<Position>) -> ChecksumFile {
+        let mut path = PathBuf::from(output);
+        path.as_mut_os_string().push(".checksum");
+        let opened =
+            File::options().read(true).write(true).create(true).truncate(false).mode(0o640).open(&path);
+        let mut this = ChecksumFile { path, file: None, record: Record::default(), has_warned: false };
+        this.file = opened.inspect_err(|error| this.warn(error)).ok();
+        let mut stored = Record::default();
+        if this.file.as_ref().is_some_and(|file| file.read_exact_at(stored.as_mut_bytes(), 0).is_ok())
+            && stored.checksum == stored.checksum()
+        {
+            let mut entries = stored.latest.into_iter().chain(stored.synced);
+            let entry = entries.find(|entry| Some(entry.position.into()) == position);
+            this.record.latest[0] = entry.unwrap_or_default();
+            // The synced bookmark stays in force until the next sync.
+            this.record.synced = if entry.is_some() { stored.synced } else { Default::default() };
+        }
+        this
+    }
+
+    /// The newest position that has a checksum, and that checksum.
+    pub fn latest(&self) -> Option<(Position, u64)> {
+        let Entry { position, checksum } = self.record.latest[0];
+        Some((Position::from(position), checksum.get())).filter(|(position, _)| position.log_id != 0)
+    }
+
+    /// Call it before the latest bookmark gets this position.
+    pub fn note(&mut self, position: Position, checksum: u64) {
+        if self.latest() != Some((position, checksum)) {
+            let entry = Entry { position: position.into(), checksum: checksum.into() };
+            self.record.latest = [entry, self.record.latest[0]];
+            self.save(|_| Ok(()));
+        }
+    }
+
+    /// Call it before the latest bookmark becomes the synced one.
+    pub fn sync(&mut self) {
+        if self.record.synced[0].as_bytes() != self.record.latest[0].as_bytes() {
+            self.record.synced = [self.record.latest[0], self.record.synced[0]];
+            self.save(File::sync_data);
+        }
+    }
+
+    fn save(&mut self, then: impl FnOnce(&File) -> io::Result<()>) {
+        self.record.checksum = self.record.checksum().into();
+        let Some(file) = &self.file else { return };
+        if let Err(error) = file.write_all_at(self.record.as_bytes(), 0).and_then(|()| then(file)) {
+            self.warn(&error);
+        }
+    }
+
+    fn warn(&mut self, error: &io::Error) {
+        if !std::mem::replace(&mut self.has_warned, true) {
+            log::warn!(
+                target: "paxos",
+                "cannot write {}: {error}. Until that is fixed, the next run may not notice that the acceptors' \
+                 disks went back to snapshots",
+                self.path.display()
+            );
+        }
+    }
+}
