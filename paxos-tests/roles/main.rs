@@ -29,6 +29,7 @@ mod nodes;
 mod paths;
 mod procedures;
 mod reads;
+mod reverts;
 mod rounds;
 mod seats;
 mod services;

@@ -70,6 +70,7 @@ impl World {
             Sentence::StickReplica => self.backups.has_stuck_replica = true,
             Sentence::BackUpDisk(id) => self.back_up_disk(*id)?,
             Sentence::Snapshot(id) => self.take_snapshot(*id)?,
+            Sentence::LearnersResume => self.let_learners_resume(),
             Sentence::Restore => self.restore()?,
             Sentence::Start { one: (role, id), another } => {
                 if !another && self.is_running(*role, Some(*id)) {
@@ -257,6 +258,7 @@ impl World {
             }
             Expectation::Voters { count, within } => self.await_voters(count.into(), now + within)?,
             Expectation::OneOrder { within } => self.await_one_order(now + within)?,
+            Expectation::NobodyStranded { within } => return self.await_followers(now + within),
             Expectation::NothingDelivered => self.frontier() == 0,
             Expectation::Delivered { values, within } => {
                 self.until(now + within, |world| world.lines() >= values)?

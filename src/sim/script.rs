@@ -21,6 +21,8 @@
 //! restart replica 2 with its snapshot zeroed in its last block   (also: garbage, stale; first, middle)
 //! acceptor 2 takes a snapshot   restart acceptor 2 with an older disk   (then only one order is claimed)
 //! expect one order within 9s                                 (restarts the servers that end meanwhile)
+//! expect nobody stranded within 9s                           (each client and learner follows that order, or ends)
+//! learners resume                                            (from their next start on, as with `--output`)
 //! restart acceptor 2 without its disk                        (an empty one is mounted in its place)
 //! restart acceptor 2 with its former disk                    (it is mounted again; the other one is gone)
 //! restart acceptor 2 on a new volume                         (the old copy stays under the mount point)
@@ -344,6 +346,9 @@ pub enum Expectation {
     OneOrder {
         within: Nanos,
     },
+    NobodyStranded {
+        within: Nanos,
+    },
     AllDelivered {
         within: Nanos,
     },
@@ -583,6 +588,7 @@ pub enum Sentence {
     BackUpDisk(u16),
     /// The machine of this acceptor takes a snapshot of its disk.
     Snapshot(u16),
+    LearnersResume,
     Restore,
     Examine(Examination),
     Members(MemberStep),

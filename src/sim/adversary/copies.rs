@@ -1,5 +1,5 @@
-//! Clones, snapshots and restored copies of nodes, and what a recovery leaves behind (invariants 30
-//! and 34).
+//! Clones, snapshots and restored copies of nodes, and what a recovery leaves behind (invariants 30,
+//! 34 and 40).
 
 use super::Adversary;
 use crate::world::World;
@@ -58,13 +58,15 @@ impl Adversary {
     }
 
     /// The end of a run: each machine takes a snapshot at another moment, and all go back to them. A
-    /// majority boots first. The others follow at once, or after it has decided values.
+    /// majority boots first. The others follow at once, or after it has decided values. Clients and
+    /// learners on other machines may keep running, and learners that restart may resume.
     pub(super) fn revert_disks(&mut self, world: &World) {
         let (mut ids, suspect) = (Vec::from_iter(1..=self.cluster.acceptors), self.cluster.suspect);
         if ids.len() < 3 || !world.has_begun() || ids.iter().any(|id| !world.is_dependable(*id as u16)) {
             return;
         }
         self.chance.shuffle(&mut ids);
+        self.next_client("40 values at 10/s");
         for id in &ids {
             self.next_client("10 values of 700 bytes at 100/s");
             let time = self.chance.pick(&[1, 60, 200]);
@@ -76,8 +78,13 @@ impl Adversary {
         }
         self.say("beyond what is claimed");
         self.say(format!("programs have level {}", level::HIGHEST));
-        for who in ["clients", "learners", "proposers", "acceptors"] {
-            self.say(format!("crash {who}"));
+        if self.chance.percent(70) {
+            self.say("learners resume");
+        }
+        for (who, percent) in [("clients", 30), ("learners", 40), ("proposers", 100), ("acceptors", 100)] {
+            if self.chance.percent(percent) {
+                self.say(format!("crash {who}"));
+            }
         }
         self.wait_out(100); // No packet outlasts a reboot.
         if self.chance.percent(30) {
@@ -93,6 +100,9 @@ impl Adversary {
         if self.chance.percent(70) {
             self.say("expect clients done within 60s");
         }
+        if !world.is_node(1) {
+            self.say("revive learner 1");
+        }
         for id in last {
             self.pause();
             self.say(format!("revive acceptor {id} with an older disk"));
@@ -101,6 +111,7 @@ impl Adversary {
             self.next_client("5 values");
             self.say(format!("expect one order within {}ms", 20_000 + 10 * suspect));
         }
+        self.say(format!("expect nobody stranded within {}ms", 60_000 + 10 * suspect));
         self.say("expect clients done within 60s");
     }
 

@@ -26,6 +26,7 @@
 //! | 28 a slow disk only slows | the expectations of the adversary |
 //! | 29 lost data is never taken for no data | [`durable`], and the disks of the world |
 //! | 34 only the order of the peers is served | [`reverts`] |
+//! | 40 nobody waits on a log that went back, or skips its values | [`reverts`], and the world's reverts |
 
 pub mod acceptors;
 pub mod batches;

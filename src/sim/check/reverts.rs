@@ -1,6 +1,7 @@
 //! After disks have gone back to snapshots, values may be lost, but one order remains (invariant 34).
 //!
-//! The other checkers assume that an instance is chosen once, so this one compares the disks.
+//! The other checkers assume that an instance is chosen once, so this one compares the disks. They
+//! also tell which learners have seen values that are lost, and so must stop (invariant 40).
 
 use super::Checked;
 use crate::disk::Disk;
@@ -11,7 +12,7 @@ use std::collections::BTreeMap;
 use wire::{Kind, Packet, ProcessId, Range};
 
 /// The batches that one disk holds as decided, by instance.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub struct DecidedLog(BTreeMap<u64, Vec<u8>>);
 
 impl DecidedLog {
@@ -31,6 +32,23 @@ impl DecidedLog {
     /// The last instance for which both hold a batch, and not the same one.
     pub fn difference(&self, other: &DecidedLog) -> Option<u64> {
         self.0.iter().rfind(|(at, own)| other.0.get(at).is_some_and(|batch| batch != *own)).map(|(at, _)| *at)
+    }
+
+    /// Adds the batches that it lacks.
+    pub fn merge(&mut self, mut other: DecidedLog) {
+        other.0.append(&mut self.0);
+        *self = other;
+    }
+
+    /// Checks a learner that follows this log, and had seen the `former` one below an instance.
+    ///
+    /// # Errors
+    /// When the two differ there, so that the learner has skipped a batch of this one.
+    pub fn check_continues(&self, former: &DecidedLog, learner: ProcessId, seen_until: u64) -> Checked {
+        let differs = |(at, own): &(&u64, &Vec<u8>)| former.0.get(at).is_some_and(|batch| batch != *own);
+        let skipped = self.0.range(..seen_until).find(differs).map(|(at, _)| at);
+        hold!(skipped.is_none(), SeenLog, "{learner} goes on, and has skipped the new instance {skipped:?}");
+        Ok(())
     }
 
     /// Whether it begins at instance 0.

@@ -206,6 +206,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
                 stays: staying.is_some(),
             }
         }
+        ["learners", "resume"] => Sentence::LearnersResume,
         ["learners", "print", "json"] => Sentence::Format(ValueFormat::Json),
         ["learners", "print", "lines"] => Sentence::Format(ValueFormat::Value),
         ["learners", "begin", "as", "usual"] => Sentence::From(None),
@@ -482,6 +483,7 @@ fn expectation(words: &[&str]) -> Understood<Expectation> {
         [count, "voters" | "voter", "within", time] => {
             Expectation::Voters { count: id(count)?, within: duration(time)? }
         }
+        ["nobody", "stranded", "within", time] => Expectation::NobodyStranded { within: duration(time)? },
         ["one", "order", "within", time] => Expectation::OneOrder { within: duration(time)? },
         ["nothing", "delivered"] => Expectation::NothingDelivered,
         ["one", "leader", "within", time] => Expectation::OneLeader { within: duration(time)? },

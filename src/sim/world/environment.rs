@@ -93,6 +93,9 @@ impl Environment<Disk> for Surroundings<'_> {
         }
         state.output.extend(out.output().joined(process.send_buffer()));
         out.output().printed(process.send_buffer());
+        if role == Role::Learner {
+            self.world.reverts.note_output(state.me.id, out.output());
+        }
         if self.io.doom.is_none() && !self.io.is_muted {
             self.meet_doom(role, out);
         }

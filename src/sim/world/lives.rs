@@ -224,6 +224,7 @@ impl World {
                 }
                 Program::Plain if self.may_give_way(start, stop) => {}
                 Program::Plain => self.judge_stop((start, who), log, stop)?,
+                Program::Replica if self.reverts.explains(stop) => {}
                 Program::Replica => {
                     hold!(false, Acknowledged, "the client of replica {} ends: {stop:?}", who.id)
                 }
@@ -273,6 +274,10 @@ impl World {
             Stop::OtherLog { .. } => {
                 let beyond = self.budget.is_exceeded();
                 hold!(beyond, TotalOrder, "{who} ends: {stop:?}, and a majority remembers");
+            }
+            Stop::SetBack => {
+                hold!(self.checker.is_suspended(), SeenLog, "{who} ends, and the log has lost nothing");
+                self.count(if who.role == Role::Client { "client set back" } else { "learner set back" });
             }
             Stop::Trimmed { next, .. } => {
                 let trimmed = self.checker.log(log).map_or(0, |log| log.trimmed(next));

@@ -211,6 +211,10 @@ impl World {
                 self.note(event, (id, stop));
                 self.replace_replica_disk(id);
             }
+            Some(stop) if self.reverts.explains(stop) => {
+                self.note("replica set back", (id, stop));
+                return Ok(());
+            }
             Some(stop) => panic!("replica {id} with {:?} ends: {stop}", disk.state()),
         }
         if replica.failure.is_some() || replica.restarts {

@@ -1,4 +1,5 @@
-//! Disks that go back to snapshots, and the operator who looks after their cluster (invariant 34).
+//! Disks that go back to snapshots, and the operator who looks after their cluster (invariants 34
+//! and 40).
 
 use super::World;
 use crate::check::Checked;
@@ -6,9 +7,11 @@ use crate::check::reverts::{DecidedLog, Dissenters};
 use crate::disk::Disk;
 use crate::failure::{Failure, hold};
 use crate::network::Who;
-use crate::process::Actor;
+use crate::process::{Actor, LearnerView, RoleView};
 use crate::script::DiskFate;
 use paxos_core::journal::Owner;
+use paxos_core::protocol::safety::output::LineOutput;
+use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
 use std::collections::BTreeMap;
 use wire::{Packet, Role};
@@ -18,9 +21,103 @@ pub(super) struct Reverts {
     /// The latest snapshot of each acceptor's disk.
     pub snapshots: BTreeMap<u16, Disk>,
     dissenters: Dissenters,
+    /// What the disks held before the first of them went back.
+    former: Option<DecidedLog>,
+    /// By learner: its output has that log below this instance.
+    seen_until: BTreeMap<u16, u64>,
+    /// By learner: what it stores with its output.
+    bookmarks: BTreeMap<u16, (Position, Option<u64>)>,
+    learners_resume: bool,
+}
+
+impl Reverts {
+    pub fn note_output(&mut self, learner: u16, output: &LineOutput) {
+        self.bookmarks.extend(output.position.map(|position| (learner, (position, output.checksum))));
+    }
+
+    /// Lets a learner that starts now resume, if learners do that. Returns its stored checksum.
+    pub fn resume(&mut self, learner: u16, view: &mut LearnerView) -> Option<(Position, u64)> {
+        let seen_until = self.seen_until.remove(&learner);
+        let (position, checksum) = self.bookmarks.get(&learner).copied().filter(|_| self.learners_resume)?;
+        view.from = Some(position);
+        let checksum = checksum?; // Nobody can check a bare position.
+        self.seen_until.extend(seen_until.map(|until| (learner, until.min(position.instance + 1))));
+        Some((position, checksum))
+    }
+
+    /// Whether a replica may end for this reason, because disks went back.
+    pub fn explains(&self, stop: Stop) -> bool {
+        self.former.is_some()
+            && matches!(stop, Stop::SetBack | Stop::Conflict { .. } | Stop::Misplaced { .. })
+    }
 }
 
 impl World {
+    pub(crate) fn let_learners_resume(&mut self) {
+        self.reverts.learners_resume = true;
+    }
+
+    /// Remembers the log, and how much of it each learner has seen, before the first disk goes back.
+    pub(super) fn note_what_was_seen(&mut self) -> Checked {
+        if self.reverts.former.is_some() {
+            return Ok(());
+        }
+        let mut former = DecidedLog::default();
+        for id in self.acceptors.clone() {
+            former.merge(self.decided_log(id)?);
+        }
+        // A position from before a migration says nothing about this log.
+        let log_id = self.checker.current().id;
+        self.reverts.bookmarks.retain(|_, (position, _)| position.log_id == log_id);
+        let stored = self.reverts.bookmarks.iter().map(|(id, (position, _))| (*id, position.instance + 1));
+        let running = self.alive().filter_map(|role| match role.actor {
+            Actor::Learner(learner) => Some((role.me.id, learner.delivered_until())),
+            _ => None,
+        });
+        (self.reverts.seen_until, self.reverts.former) = (stored.chain(running).collect(), Some(former));
+        Ok(())
+    }
+
+    /// Waits until each client and learner has ended, or is level with the acceptors.
+    ///
+    /// # Errors
+    /// When one still waits at `end`, or a learner has gone on behind values that the log has lost.
+    pub(crate) fn await_followers(&mut self, end: Nanos) -> Checked {
+        self.until(end, |world| world.stranded().is_none())?;
+        if let Some(role) = self.stranded() {
+            hold!(false, SeenLog, "{} neither follows the log nor ends", role.me);
+        }
+        let Some(former) = self.reverts.former.clone() else { return Ok(()) };
+        let mut log = DecidedLog::default();
+        for id in self.acceptors.clone() {
+            let held = self.decided_log(id)?;
+            if !held.is_whole() {
+                return Ok(()); // A learner may have found nothing left to compare.
+            }
+            log.merge(held);
+        }
+        let seen_until = &self.reverts.seen_until;
+        let mut learners = self.alive().map(|role| role.me).filter(|me| me.role == Role::Learner);
+        learners.try_for_each(|me| {
+            log.check_continues(&former, me, seen_until.get(&me.id).map_or(0, |until| *until))
+        })
+    }
+
+    fn stranded(&self) -> Option<RoleView<'_>> {
+        let end = self.alive().filter_map(|role| Some(role.member()?.complete_until())).max()?;
+        self.alive().find(|role| match role.actor {
+            Actor::Client(client) => client.progress().decided < client.progress().offered,
+            Actor::Learner(learner) => {
+                let starts_beyond = role
+                    .view
+                    .from
+                    .is_some_and(|from| from.log_id == learner.log_id() && from.instance >= end);
+                learner.delivered_until() != end || starts_beyond
+            }
+            _ => false,
+        })
+    }
+
     /// A snapshot of a running machine has what a power cut would leave.
     pub(crate) fn take_snapshot(&mut self, id: u16) -> Checked {
         let mut disk = self.copy_disk(id)?;

@@ -190,10 +190,11 @@ impl World {
             (Role::Learner, id) if self.is_replica(id) => self.start_replica(start, process, id),
             (Role::Learner, CONSUMER) if self.service.replicas > 0 => self.start_consumer(start, process),
             (Role::Learner, id) => {
-                let view = self.view(id, process.is_node);
+                let mut view = self.view(id, process.is_node);
+                let stored = self.reverts.resume(id, &mut view);
                 let learner = |setup| {
-                    let mut learner =
-                        Box::new(Learner::new(setup, view.format, view.from).passive(view.is_passive));
+                    let learner = Learner::new(setup, view.format, view.from).resumable(stored);
+                    let mut learner = Box::new(learner.passive(view.is_passive));
                     if view.saves {
                         save(&mut learner);
                     }
@@ -417,6 +418,9 @@ impl World {
                 None => Err(Failure::Script(format!("client {id} submitted nothing before"))),
             },
             _ => {
+                if disk == DiskFate::Older {
+                    self.note_what_was_seen()?;
+                }
                 match (role, disk) {
                     (_, DiskFate::Same) => {}
                     (Role::Learner, _) => self.spoil_replica_disk(id, disk)?,

@@ -279,7 +279,8 @@ impl World {
             && let Some(log) = self.checker.log(learner.log_id())
         {
             let oldest = Position { instance: learner.begins(), ..Position::START };
-            state.printed = log.delivery.output_before(state.view.from.unwrap_or(oldest));
+            let from = state.view.from.map_or(oldest, |from| Position { log_id: 0, ..from });
+            state.printed = log.delivery.output_before(from);
         }
         if state.output.is_empty() {
             return Ok(());
