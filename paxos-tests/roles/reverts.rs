@@ -1,6 +1,8 @@
-//! Clients, learners and replicas beside disks that go back, and beside logs that merely lag (invariant 40).
+//! Clients, learners and replicas beside disks that go back, and beside logs that merely lag
+//! (invariant 40).
 //!
-//! Unless disks go back, the simulator fails every run in which a process takes the log for another one.
+//! Unless disks go back, the simulator fails every run in which a process takes the log for another
+//! one.
 
 use super::members::{NETWORKS, QUICK, THREE};
 use super::{run, sweep, sweep_and};
@@ -123,8 +125,8 @@ fn nobody_stops(cluster: &str, faults: &str) -> String {
 
 #[test]
 fn nobody_stops_for_a_deposed_leader_in_a_minority() {
-    // Proposer 1 takes long to step down. The client and the learner see what its successor decides, and
-    // then hear only proposer 1.
+    // Proposer 1 takes long to step down. The client and the learner see what its successor
+    // decides, and then hear only proposer 1.
     let faults = "proposer 1, acceptor 1 are cut off; pass 1500ms; nobody is cut off; \
                   proposer 1, acceptor 1, client 31, learner 20 are cut off; pass 3s; \
                   expect 20 delivered within 0s; pass 9s;";

@@ -23,10 +23,11 @@ struct Stretch {
 }
 
 impl LeaderLag {
-    /// A leader is behind the process, which has `reached` this entry or instance. Returns since when
-    /// that has lasted too long, if it has.
+    /// A leader is behind the process, which has `reached` this entry or instance. Returns since
+    /// when that has lasted too long, if it has.
     ///
-    /// The time counts anew after progress, and after a silence, which may be a pause of this process.
+    /// The time counts anew after progress, and after a silence, which may be a pause of this
+    /// process.
     pub fn note(&mut self, now: Nanos, reached: u64, suspect: Nanos) -> Option<Nanos> {
         let gap = suspect.max(GAP_MIN);
         self.0.take_if(|stretch| stretch.reached != reached || now > stretch.last + gap);

@@ -1,4 +1,5 @@
-//! `FILE.checksum`, by which a resumed `--output` file notices that the log has changed (invariant 40).
+//! `FILE.checksum`, by which a resumed `--output` file notices that the log has changed
+//! (invariant 40).
 //!
 //! It pairs the positions of `FILE.position` with the checksums of their batches. That file has no
 //! room for them, because earlier releases refuse any other length. Those releases also move on
@@ -49,7 +50,8 @@ pub(super) struct ChecksumFile {
 }
 
 impl ChecksumFile {
-    /// Opens or creates the file of this output, and keeps only the entry for the position that it resumes at.
+    /// Opens or creates the file of this output, and keeps only the entry for the position that it
+    /// resumes at.
     pub fn open(output: &Path, position: Option<Position>) -> ChecksumFile {
         let mut path = PathBuf::from(output);
         path.as_mut_os_string().push(".checksum");

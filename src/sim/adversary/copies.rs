@@ -1,5 +1,5 @@
-//! Clones, snapshots and restored copies of nodes, and what a recovery leaves behind (invariants 30,
-//! 34 and 40).
+//! Clones, snapshots and restored copies of nodes, and what a recovery leaves behind (invariants
+//! 30, 34 and 40).
 
 use super::Adversary;
 use crate::world::World;

@@ -57,7 +57,8 @@ impl World {
         self.reverts.learners_resume = true;
     }
 
-    /// Remembers the log, and how much of it each learner has seen, before the first disk goes back.
+    /// Remembers the log, and how much of it each learner has seen, before the first disk goes
+    /// back.
     pub(super) fn note_what_was_seen(&mut self) -> Checked {
         if self.reverts.former.is_some() {
             return Ok(());

@@ -320,7 +320,8 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         if self.full.is_some() {
             return Ok(()); // it has its own timeouts
         }
-        // A leader that lacks the end of the archive gives no answer, and the learner needs time to judge it.
+        // A leader that lacks the end of the archive gives no answer, and the learner needs time to
+        // judge it.
         let is_silent =
             now.steady - self.pass.progressed >= intervals.silence.max(6 * self.options.backup.suspect);
         if is_silent {

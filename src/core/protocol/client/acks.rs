@@ -15,8 +15,8 @@ use zerocopy::FromZeros;
 /// number.
 const ABOVE_BITS: u32 = 36;
 
-/// A deposed leader steps down by its own `suspect`, which may still be this default while a client has
-/// a shorter one. A client hears no acceptors that could tell it better.
+/// A deposed leader steps down by its own `suspect`, which may still be this default while a client
+/// has a shorter one. A client hears no acceptors that could tell it better.
 const LEADER_SUSPECT: Nanos = 5_000 * MS;
 
 impl Client {
@@ -52,7 +52,8 @@ impl Client {
             return;
         }
         if self.leader != Some(ballot) {
-            // Ballots go back together with the acceptors' disks, so a higher one counts only while it is heard.
+            // Ballots go back together with the acceptors' disks, so a higher one counts only while
+            // it is heard.
             if Some(ballot) < self.leader && now < self.attendance.leader_heard() + self.setup.suspect {
                 return;
             }
@@ -142,10 +143,12 @@ impl Client {
         self.advance(decided);
     }
 
-    /// The leader lacks an entry that this client has forgotten, so it can decide no later one (invariant 40).
+    /// The leader lacks an entry that this client has forgotten, so it can decide no later one
+    /// (invariant 40).
     ///
-    /// A leader acknowledges nothing before it has learned all that lower ballots have decided. So one
-    /// that outranks all former leaders has lost that entry for certain. Any other may just be deposed.
+    /// A leader acknowledges nothing before it has learned all that lower ballots have decided. So
+    /// one that outranks all former leaders has lost that entry for certain. Any other may just be
+    /// deposed.
     #[cold]
     fn hears_lag(&mut self, now: Nanos, record: &AckRecord, out: &mut Outbox) {
         let mut is_lost = self.former_leader.is_some() && self.former_leader < self.leader;

@@ -39,8 +39,8 @@ impl Learner {
         self.attendance.traits = self.attendance.traits & !bit | if is_set { bit } else { 0 };
     }
 
-    /// The flag of its greetings. It asks until a leader has said how far the log goes, and while the
-    /// leader seems to be behind. An idle cluster would tell a quiet learner too seldom.
+    /// The flag of its greetings. It asks until a leader has said how far the log goes, and while
+    /// the leader seems to be behind. An idle cluster would tell a quiet learner too seldom.
     #[inline]
     pub(super) fn question(&self) -> u8 {
         if self.end.told().is_none() || self.end.lag.has_begun() || self.lacks_list { flags::ASK } else { 0 }

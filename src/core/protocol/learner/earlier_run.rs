@@ -1,4 +1,5 @@
-//! A learner that continues an earlier run checks that the log has what that run saw (invariant 40).
+//! A learner that continues an earlier run checks that the log has what that run saw
+//! (invariant 40).
 //!
 //! Disks that go back to snapshots keep the id of their log, so a position alone still looks valid.
 
@@ -8,7 +9,8 @@ use super::super::safety::value_list::Position;
 use super::Learner;
 
 impl Learner {
-    /// Makes it stop with [`Stop::SetBack`](super::Stop::SetBack) if the log lacks what this run saw.
+    /// Makes it stop with [`Stop::SetBack`](super::Stop::SetBack) if the log lacks what this run
+    /// saw.
     #[must_use]
     pub fn continuing(mut self, run: EarlierRun) -> Learner {
         self.learned.earlier = run;

@@ -125,9 +125,11 @@ impl Learner {
         self
     }
 
-    /// Takes a watermark of the highest ballot as the answer, unless the process had seen more when it asked.
+    /// Takes a watermark of the highest ballot as the answer, unless the process had seen more when
+    /// it asked.
     ///
-    /// Open proposals count: a new leader proposes again what its predecessor may have acknowledged.
+    /// Open proposals count: a new leader proposes again what its predecessor may have
+    /// acknowledged.
     #[inline]
     pub(super) fn hears_end(&mut self, watermark: &Watermark) {
         let (ballot, end) = (watermark.ballot.get(), watermark.proposed_until.get());
@@ -139,10 +141,12 @@ impl Learner {
     }
 
     /// This watermark has a lower ballot than was heard before, or ends before what the process has
-    /// seen decided. If that lasts, the acceptors tell whether their disks went back (invariant 40).
+    /// seen decided. If that lasts, the acceptors tell whether their disks went back
+    /// (invariant 40).
     ///
     /// A new leader that is still recovering sends such watermarks too. But every majority has an
-    /// acceptor that has accepted a decided instance, and one that has promised the highest leader's ballot.
+    /// acceptor that has accepted a decided instance, and one that has promised the highest
+    /// leader's ballot.
     #[cold]
     pub(super) fn hears_lag(&mut self, now: Nanos, watermark: &Watermark, out: &mut Outbox) {
         let lacked = Some(self.seen_until()).filter(|seen| watermark.proposed_until.get() < *seen);

@@ -156,8 +156,8 @@ fn a_replica_that_begins_after_a_change_of_members_listens_to_the_new_voters() {
     assert_eq!(learner.role.link().acceptors(), 2);
 }
 
-/// For four suspicion times the leader of `FIRST` says that its log ends at `end`. Two acceptors have this
-/// promise and top.
+/// For four suspicion times the leader of `FIRST` says that its log ends at `end`. Two acceptors
+/// have this promise and top.
 fn hear_leader(learner: &mut Driver<Learner>, end: u64, (promised, top): (Ballot, u64)) {
     let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: FIRST.incarnation() };
     let watermark = Watermark { ballot: FIRST.into(), decided_until: end.into(), proposed_until: end.into() };

@@ -6,7 +6,8 @@
 //! ballot changes, the learner fetches its last batch again and compares, which costs a round trip.
 //! If that batch is a no-op, it then does the same with the last one that was none.
 //!
-//! A learner that resumes has no ballot to go by. It reads the last batch of its [`EarlierRun`] again.
+//! A learner that resumes has no ballot to go by. It reads the last batch of its [`EarlierRun`]
+//! again.
 
 use wire::{Ballot, Batch};
 
@@ -55,7 +56,8 @@ impl BatchChecksum {
 pub struct ContinuityCheck {
     /// The last delivered batch that was no no-op: its instance and its fingerprint.
     last: Option<(u64, Fingerprint)>,
-    /// The last delivered no-op, until it is compared. Another history may have values in its place.
+    /// The last delivered no-op, until it is compared. Another history may have values in its
+    /// place.
     noop: Option<u64>,
     /// The ballot of the batch that was delivered last, or waits.
     ballot: Option<Ballot>,

@@ -372,7 +372,8 @@ impl InstanceWindow {
         self.watermark = (ballot, until);
     }
 
-    /// Lets the watermarks of lower ballots count again. Each holds for the batches of its own ballot.
+    /// Lets the watermarks of lower ballots count again. Each holds for the batches of its own
+    /// ballot.
     pub(super) fn forget_watermark(&mut self) {
         self.watermark = (Ballot::ZERO, 0);
     }

@@ -226,7 +226,8 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             self.upkeep.are_limits_stored || self.store.store_limits(self.options.retention).is_ok();
     }
 
-    /// Returns the last batch in this file that is no no-op, and when the archiver was up to date then.
+    /// Returns the last batch in this file that is no no-op, and when the archiver was up to date
+    /// then.
     fn read_tail(&mut self, file: ArchiveFile) -> Option<(Option<BatchChecksum>, Timestamp)> {
         self.archive.try_file(file, |source| {
             let (contents, mut reader, mut last) = (source.contents()?, source.reader()?, None);

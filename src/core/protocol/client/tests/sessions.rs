@@ -93,7 +93,8 @@ fn a_client_that_has_drawn_its_id_goes_on_under_a_leader_that_admits_nobody() {
 
 #[test]
 fn a_leader_that_lacks_decided_entries_stops_a_client_unless_it_may_be_deposed() {
-    // The leader's round, whether it answers new packets, and the tenths of `suspect` between its acks.
+    // The leader's round, whether it answers new packets, and the tenths of `suspect` between its
+    // acks.
     for (round, is_fresh, pause, stops_at) in
         [(3, true, 5, Some(0)), (1, true, 5, Some(5)), (1, false, 5, None), (1, true, 30, None)]
     {
