@@ -64,3 +64,15 @@ fn a_distant_node_that_was_cut_off_catches_up_under_load() {
         import(11, 6400)
     ));
 }
+
+#[test]
+fn a_distant_learner_behind_a_policer_does_not_make_the_acceptors_flood_it() {
+    for (latency, rate) in [(10, 2), (10, 8), (40, 2), (40, 8)] {
+        run(&format!(
+            "{}; {}; expect clients done within 5s; links take {latency}ms; pass 2s; begin counting; \
+             learner 9 receives {rate} Mbit/s behind a policer; start learner 9; pass 8s; expect at most 2500 drops",
+            unicast_nodes("calm", 4096),
+            import(11, 4000)
+        ));
+    }
+}

@@ -9,8 +9,8 @@
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
 //! only fill that with copies. A slow link also limits the size of each request, and a busy one lengthens the wait.
 //!
-//! Over a long path, a process whose requests are answered goes on as a [`Stream`], until the gap is closed
-//! or the answers end.
+//! Over a long path, a process whose requests are answered goes on as a [`Stream`], until the gap is closed,
+//! or the answers end or are mostly lost.
 
 mod patience;
 mod request_size;
@@ -47,6 +47,8 @@ pub struct CatchUpTimer {
     patience: Patience,
     source: SourceChoice,
     stream: Option<Box<Stream>>,
+    /// See [`STREAM_PAUSE`].
+    streams_from: Nanos,
     /// The end of what the node's acceptor has, while that one is asked.
     local_until: Option<u64>,
     /// A repair came since the last step.
@@ -87,6 +89,8 @@ const SILENCES: u32 = 3;
 const LOCAL_POLL: Nanos = 2 * MS;
 /// From this round trip on, a path is long.
 const FAR: Nanos = 5 * MS;
+/// After a wasteful stream, single requests take over for this time.
+const STREAM_PAUSE: Nanos = 20_000 * MS;
 
 impl CatchUpTimer {
     pub fn new(seed: u64) -> CatchUpTimer {
@@ -101,6 +105,7 @@ impl CatchUpTimer {
             patience: Patience::default(),
             source: SourceChoice::default(),
             stream: None,
+            streams_from: 0,
             local_until: None,
             flows: false,
             highest: 0,
@@ -204,7 +209,11 @@ impl CatchUpTimer {
             let was_served = self.highest > 0;
             let asked_until = self.probed.max(self.waiting.as_ref().and_then(|waiting| waiting.asked));
             let until = self.single_request(now, timer, gap.first, gap.until, out)?;
-            if !(was_served && until < gap.until && self.may_stream(gap.first, out)) {
+            if !(was_served
+                && until < gap.until
+                && now >= self.streams_from
+                && self.may_stream(gap.first, out))
+            {
                 return Some(missing(until));
             }
             (self.waiting, self.stream) =
@@ -238,7 +247,10 @@ impl CatchUpTimer {
         let stream = self.stream.as_mut()?;
         stream.confirm(now);
         let deadline = stream.deadline(self.path);
-        if gap.is_empty() || now >= deadline || self.local_until.is_some() {
+        if stream.is_wasteful() {
+            self.streams_from = now + STREAM_PAUSE;
+        }
+        if gap.is_empty() || now >= deadline || stream.is_wasteful() || self.local_until.is_some() {
             self.begin_anew();
             return self.single_request(now, timer, gap.first, gap.until, out).map(missing);
         }

@@ -22,6 +22,8 @@ const BURST: u64 = 32;
 const BURST_TIME: Nanos = 16 * MS;
 /// How long the first answer may take, beside the delay that is known.
 const FIRST_WAIT: Nanos = 250 * MS;
+/// A stream is wasteful once it has repeated more instances than have come, by this margin.
+const WASTE_MAX: u64 = 128;
 
 pub(super) struct Stream {
     sender: Sender,
@@ -38,6 +40,8 @@ pub(super) struct Stream {
     next_at: Nanos,
     /// The instances that have come since the last turn.
     repairs: heapless::HistoryBuf<u64, { CATCH_UP_MAX as usize }>,
+    /// By how many the repeated instances have lately exceeded those that came.
+    waste: u64,
     /// When the stream last got an answer, or began.
     pub served_at: Nanos,
 }
@@ -64,6 +68,7 @@ impl Stream {
             asked_at: 0,
             next_at: 0,
             repairs: heapless::HistoryBuf::new(),
+            waste: 0,
             served_at: now,
         }
     }
@@ -87,11 +92,18 @@ impl Stream {
                 self.heard_until = self.heard_until.max(sending.sequence + 1);
             }
         }
+        self.waste = self.waste.saturating_sub(self.repairs.len() as u64);
         self.repairs.clear();
         if self.heard_until > before {
             self.served_at = now;
             self.sender.path.confirm(now, self.heard_until, false);
         }
+    }
+
+    /// Whether most answers are lost, as behind a policer. No queue then slows the stream, and other
+    /// processes pay for what it asks.
+    pub fn is_wasteful(&self) -> bool {
+        self.waste > WASTE_MAX
     }
 
     /// When the silence shows that no answer is coming, if the network takes this time for one.
@@ -151,7 +163,7 @@ impl Stream {
                 Some(last) => last.until += 1,
                 None => request.push(Range::new(instance, instance + 1)).expect("the request is not full"),
             }
-            self.sender.sendings.mark(instance, now, self.sequence);
+            self.waste += u64::from(self.sender.sendings.mark(instance, now, self.sequence).is_some());
             self.sender.path.sent(
                 now,
                 self.sequence,
