@@ -379,7 +379,9 @@ impl Acceptor {
         }
         let lost = self.state.lost();
         let (first, until) = lost.first().zip(lost.last()).map_or((0, 0), |(a, b)| (a.first, b.until));
-        if self.healing.single_request(now, HEAL, first, until, out).is_some() {
+        if !self.healing.stays_idle(Range::new(first, until))
+            && self.healing.single_request(now, HEAL, first, until, out).is_some()
+        {
             self.ask(self.state.lost(), out);
         }
     }

@@ -60,6 +60,8 @@ pub struct CatchUpTimer {
     waiting: Option<Waiting>,
     /// A person was told that this process catches up.
     announced: bool,
+    /// The last turn had no gap.
+    is_idle: bool,
 }
 
 struct Waiting {
@@ -112,6 +114,7 @@ impl CatchUpTimer {
             probed: None,
             waiting: None,
             announced: false,
+            is_idle: false,
         }
     }
 
@@ -205,6 +208,23 @@ impl CatchUpTimer {
         missing: &dyn Fn(u64) -> Missing,
         out: &mut Outbox,
     ) -> Option<Missing> {
+        if self.stays_idle(gap) { None } else { self.request(now, timer, gap, missing, out) }
+    }
+
+    /// Most turns lack nothing, and the first of them has already put everything to rest.
+    #[inline]
+    pub fn stays_idle(&mut self, gap: Range) -> bool {
+        core::mem::replace(&mut self.is_idle, gap.is_empty()) && self.is_idle
+    }
+
+    fn request(
+        &mut self,
+        now: Nanos,
+        timer: usize,
+        gap: Range,
+        missing: &dyn Fn(u64) -> Missing,
+        out: &mut Outbox,
+    ) -> Option<Missing> {
         if self.stream.is_none() {
             let was_served = self.highest > 0;
             let asked_until = self.probed.max(self.waiting.as_ref().and_then(|waiting| waiting.asked));
@@ -281,6 +301,7 @@ impl CatchUpTimer {
     }
 
     /// Like [`CatchUpTimer::turn`], for a role that may have an acceptor in its node. It also returns whom to ask.
+    #[inline]
     pub fn turn_in_node(
         &mut self,
         now: Nanos,
@@ -289,6 +310,9 @@ impl CatchUpTimer {
         missing: &dyn Fn(u64) -> Missing,
         out: &mut Outbox,
     ) -> Option<(Missing, To)> {
+        if self.stays_idle(gap) {
+            return None;
+        }
         let (frontier, known) = (gap.first, gap.until);
         let local = self.source.choose(now, frontier, known, out);
         let local_until = local.map(|local| if local.is_confirmed { local.complete_until } else { 0 });
@@ -301,7 +325,7 @@ impl CatchUpTimer {
             out.arm(timer, now + LOCAL_POLL);
             return None;
         }
-        let request = self.turn(now, timer, gap, missing, out)?;
+        let request = self.request(now, timer, gap, missing, out)?;
         Some((request, local.map_or(To::Group(Role::Proposer), |local| To::Peer(local.address))))
     }
 
