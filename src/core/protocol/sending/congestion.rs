@@ -398,8 +398,8 @@ impl Controller {
             return;
         }
         // Behind a long queue a lower pace costs nothing, whatever has caused the loss.
-        let is_queue_short =
-            self.round_trip.saturating_sub(self.distance()) < self.queue.max(self.distance() / 4 * 3);
+        let jitter_max = self.queue.clamp(self.distance() / 4 * 3, self.distance().saturating_mul(2));
+        let is_queue_short = self.round_trip.saturating_sub(self.distance()) < jitter_max;
         if self.losses.is_random(now, sent_at, self.round_trip) && is_queue_short {
             self.ceiling.iter_mut().for_each(|ceiling| ceiling.cautious_until = now);
         } else if self.queued_round_trip() > 0 {
