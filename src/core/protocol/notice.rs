@@ -376,7 +376,7 @@ impl fmt::Display for Stop {
                 f,
                 "instance {instance} has two different values, which must never happen; this process stops \
                  before it spreads a wrong order. Check whether two clusters share these groups, and \
-                 whether an acceptor lost its data or was started from an old copy of its disk"
+                 whether an acceptor lost its data or was started from an old copy of its disk, such as a snapshot"
             ),
             Stop::Missed { own } => write!(
                 f,

@@ -7,6 +7,7 @@
 //!
 //! A learner that cannot use this file works without the comparison.
 
+use crate::logging as log;
 use paxos_core::protocol::safety::succession::PositionRecord;
 use paxos_core::protocol::safety::value_list::Position;
 use std::fs::File;
@@ -60,14 +61,21 @@ impl ChecksumFile {
         let mut this = ChecksumFile { path, file: None, record: Record::default(), has_warned: false };
         this.file = opened.inspect_err(|error| this.warn(error)).ok();
         let mut stored = Record::default();
-        if this.file.as_ref().is_some_and(|file| file.read_exact_at(stored.as_mut_bytes(), 0).is_ok())
-            && stored.checksum == stored.checksum()
-        {
+        let is_read =
+            this.file.as_ref().is_some_and(|file| file.read_exact_at(stored.as_mut_bytes(), 0).is_ok());
+        if is_read && stored.checksum == stored.checksum() {
             let mut entries = stored.latest.into_iter().chain(stored.synced);
             let entry = entries.find(|entry| Some(entry.position.into()) == position);
             this.record.latest[0] = entry.unwrap_or_default();
             // The synced bookmark stays in force until the next sync.
             this.record.synced = if entry.is_some() { stored.synced } else { Default::default() };
+        } else if this.file.as_ref().is_some_and(|file| file.metadata().is_ok_and(|it| it.len() > 0)) {
+            log::warn!(
+                target: "paxos",
+                "{} is damaged, so this run cannot tell whether the acceptors' disks went back to snapshots \
+                 since the last one. If they did, use a new output file",
+                this.path.display()
+            );
         }
         this
     }
