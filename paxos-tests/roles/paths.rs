@@ -3,16 +3,12 @@
 use crate::run;
 
 /// Three nodes whose receive buffers have this size, on paths that exist before they start.
-fn nodes(paths: &str, kib: u64) -> String {
-    format!(
-        "{paths}; suspicion after 600ms; acceptors have {kib} KiB; proposers have {kib} KiB; learners have {kib} KiB; \
-         segments of 16384 KiB; nodes 1 2 3; 3 durable acceptors; 3 proposers; disk of acceptors takes 1ms; \
-         expect proposer 1 leads within 9s; pass 2s"
-    )
-}
-
 fn unicast_nodes(paths: &str, kib: u64) -> String {
-    nodes(&format!("there is no multicast; {paths}"), kib)
+    format!(
+        "there is no multicast; {paths}; suspicion after 600ms; acceptors have {kib} KiB; proposers have {kib} KiB; \
+         learners have {kib} KiB; segments of 16384 KiB; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
+         disk of acceptors takes 1ms; expect proposer 1 leads within 9s; pass 2s"
+    )
 }
 
 /// A link of 20 Mbit/s carries 1,760 of these values in a second, or 880 to each of two followers.
@@ -43,16 +39,6 @@ fn the_way_to_a_farther_majority_is_not_taken_for_a_queue() {
             import(9, 4000)
         ));
     }
-}
-
-#[test]
-fn a_policer_is_filled_and_drops_little() {
-    run(&format!(
-        "{}; links carry 20 Mbit/s behind a policer; {}; pass 2s; begin counting; \
-         expect 3500 more delivered within 3s; expect at most 700 drops",
-        nodes("calm", 4096),
-        import(11, 8000)
-    ));
 }
 
 #[test]

@@ -10,8 +10,8 @@
 //!    of TCP (RFC 9002 §7). A sender below a ceiling paces its packets.
 //!
 //! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
-//! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A [`Policer`] has
-//! no queue, and shows by a higher pace that delivers no more. On a fast network none of this acts.
+//! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A policer has no queue,
+//! but drops far more than half. The sender then paces itself by what gets through. On a fast network none of this acts.
 //!
 //! RFC 8085 §3.1 asks that every timeout slow the sender. This controller departs from that for the same reason.
 //!
@@ -23,7 +23,6 @@
 
 mod distance;
 mod losses;
-mod policer;
 
 use super::rto::PROBE_PACKETS;
 use crate::limits::{COPIES_FEW, MS};
@@ -32,7 +31,6 @@ use crate::protocol::{Nanos, Outbox};
 use alloc::collections::VecDeque;
 use distance::Distance;
 use losses::Losses;
-use policer::Policer;
 
 const SECOND: Nanos = 1_000 * MS;
 /// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
@@ -56,6 +54,14 @@ const REORDERING_STEPS: u64 = 8;
 /// After this time or so many round trips without a loss, the path has become wider.
 const CAUTION: Nanos = 3 * SECOND;
 const CAUTION_ROUND_TRIPS: u64 = 64;
+/// The share of repeats is judged in periods with at least this length, and so many packets.
+const PERIOD: Nanos = 250 * MS;
+const PERIOD_PACKETS: u64 = 256;
+/// Behind a policer each packet needs more than so many repeats. Half of all packets lost at random cost under two.
+const REPEATS_MAX: u64 = 3;
+/// After so many such periods in a row, a policer is assumed for this time.
+const POLICER_PERIODS: u32 = 3;
+const POLICER_LIFE: Nanos = 20 * SECOND;
 /// What the pacer allows in this time leaves at once, so that packets still form runs.
 const BURST: Nanos = 2 * MS;
 /// No wait follows a longer round trip. The samples may be old, and only a packet brings new ones.
@@ -86,6 +92,16 @@ struct Ceiling {
     lowered_at: Nanos,
     /// Until then it grows slowly.
     cautious_until: Nanos,
+}
+
+/// The bytes that were sent in one [`PERIOD`].
+#[derive(Clone, Copy, Default)]
+struct Period {
+    began: Nanos,
+    new: u64,
+    repeated: u64,
+    /// How many periods before it looked like a policer.
+    streak: u32,
 }
 
 /// The congestion controller of one path.
@@ -130,7 +146,10 @@ pub struct Controller {
     ceiling: Option<Ceiling>,
     /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
     is_one_of_many: bool,
-    policer: Policer,
+    period: Period,
+    /// The bytes per second that a policer allows, and until when.
+    policed_rate: u64,
+    policed_until: Nanos,
     /// When the path will have carried what was paced.
     paced_until: Nanos,
     /// For the packets that nobody confirms.
@@ -167,7 +186,9 @@ impl Controller {
             drain: None,
             ceiling: None,
             is_one_of_many: false,
-            policer: Policer::new(packet as u64),
+            period: Period::default(),
+            policed_rate: 0,
+            policed_until: 0,
             paced_until: 0,
             extras: TokenBucket::default(),
         }
@@ -299,23 +320,26 @@ impl Controller {
         has_room && !is_early
     }
 
-    /// A packet leaves. It may repeat one that has left at an `earlier` time.
+    /// A packet leaves, for the first time or again.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, earlier: Option<Nanos>) {
-        let is_repeat = earlier.is_some();
+    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
         let is_light = is_repeat && self.has_many_copies();
         let length = if is_light { length as u64 * self.unit / self.packet } else { length as u64 };
         self.sent += length;
         self.losses.count(u64::from(!is_repeat), u64::from(is_repeat));
-        self.policer.count_sent(now, length, earlier);
+        let period = &mut self.period;
+        *if is_repeat { &mut period.repeated } else { &mut period.new } += length;
+        if now >= period.began + PERIOD && period.new + period.repeated >= PERIOD_PACKETS * self.packet {
+            self.end_period(now);
+        }
         if self.unconfirmed.len() == self.unconfirmed.capacity() {
             self.unconfirmed.pop_back(); // The next record counts its bytes.
         }
         let flight = self.sent - self.confirmed;
         self.was_full = flight >= self.limit();
         self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight, is_light });
-        if let Some(rate) = self.policer.rate() {
-            let until = self.paced_until.max(now) + length * SECOND / rate;
+        if now < self.policed_until {
+            let until = self.paced_until.max(now) + length * SECOND / self.policed_rate;
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
@@ -357,7 +381,6 @@ impl Controller {
     #[inline]
     pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, arrived: u64, lost: u64) {
         self.losses.count(arrived, lost);
-        self.policer.count_arrivals(sent_at, arrived, lost);
         if lost > 0 {
             self.lost(now, sent_at);
         }
@@ -431,6 +454,20 @@ impl Controller {
     pub fn has_room(&self) -> bool {
         let reserve = if self.was_full && self.ceiling.is_none() { self.limit() / 4 } else { 0 };
         self.sent - self.confirmed + reserve < self.limit()
+    }
+
+    #[cold]
+    fn end_period(&mut self, now: Nanos) {
+        let Period { began, new, repeated, streak } = self.period;
+        // In an outage there are only repeats.
+        let streak = if new > self.floor() && repeated > REPEATS_MAX * new { streak + 1 } else { 0 };
+        if streak >= POLICER_PERIODS {
+            self.policed_rate = (new.saturating_mul(SECOND) / (now - began)).max(self.floor());
+            self.policed_until = now + POLICER_LIFE;
+        } else if 16 * repeated < new {
+            self.policed_rate = self.policed_rate.saturating_add(self.policed_rate / 4);
+        }
+        self.period = Period { began: now, new: 0, repeated: 0, streak };
     }
 
     fn update_base(&mut self, now: Nanos, sample: Sample) {

@@ -55,7 +55,7 @@ fn run(link: Link, has_rival: bool) -> Outcome {
             rival_flight += 1.0;
         } else if !is_rival && controller.is_clear(now, 0, &mut out) {
             sequence += 1;
-            controller.sent(now, sequence, PACKET, None);
+            controller.sent(now, sequence, PACKET, false);
         } else {
             continue;
         }
@@ -135,17 +135,6 @@ fn a_longer_route_is_believed_after_ten_seconds_or_when_the_receivers_change() {
 }
 
 #[test]
-fn random_loss_costs_one_trial_of_a_lower_pace() {
-    let (mut policer, mut paced) = (Policer::new(PACKET as u64), 0);
-    for packet in 0..20_000 {
-        let now = packet * MS / 2;
-        policer.count_sent(now, PACKET as u64, (packet % 2 == 1).then_some(now));
-        paced += u64::from(policer.rate().is_some()) * MS / 2;
-    }
-    assert_eq!(paced, 250 * MS);
-}
-
-#[test]
 fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
     let mut controller = Controller::new(PACKET, FIRST_WINDOW, 0);
     controller.measure(MS, 0, 100_000, 100_000);
@@ -166,7 +155,7 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
 fn a_full_window_opens_for_a_run_of_packets_and_not_for_each() {
     let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
     let mut controller = Controller::new(PACKET, 40 * PACKET, 64);
-    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, None));
+    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, false));
     let opens_at = (1..40).find(|until| {
         controller.confirm(10 * MS, *until, false);
         controller.is_clear(10 * MS, 0, &mut out)
