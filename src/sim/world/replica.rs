@@ -627,13 +627,17 @@ impl World {
                     Image { state: State::GARBAGE, ..Image::default() }.write(to)?;
                     Err(std::io::ErrorKind::InvalidData.into())
                 };
-                let before = self.service.disk(replica.id).state();
-                replica
-                    .core
-                    .snapshot_written(local, replica.store.save(image.head(position), displaced, write).ok());
+                let disk = self.service.disk(replica.id);
+                let (before, regular) = (disk.state(), disk.regular_state());
+                let written = replica.store.save(image.head(position), displaced, write);
+                // On a full disk the attempt removes the early snapshot, to make room for the next one.
+                let is_full =
+                    written.as_ref().is_err_and(|error| error.kind() == std::io::ErrorKind::StorageFull);
+                replica.core.snapshot_written(local, written.ok());
                 replica.has_failed_to_save |= displaced != Displaced::Early;
                 self.service.disk(replica.id).has_failed = true;
-                assert_eq!(self.service.disk(replica.id).state(), before, "an unreadable snapshot counts");
+                let after = self.service.disk(replica.id).state();
+                assert!(after == before || is_full && after == regular, "an unreadable snapshot counts");
                 self.note("unreadable snapshot", replica.id);
             }
             Job::Write(position, Displaced::Early, image) => {
