@@ -201,7 +201,8 @@ def shaper(lab: Lab) -> None:
     outside.submit(conf, values("wide", 500, 1000))
     assert unsent() == 0
     hosts[0].sh("tc qdisc add dev eth0 root tbf rate 4mbit burst 8k limit 12k")
-    wait_for("the drops are counted", lambda: outside.submit(conf, values("narrow", 200, 1000)) and unsent() > 0)
+    text = values("narrow", 200, 1000)
+    wait_for("the drops are counted", lambda: outside.submit(conf, text) and unsent() > 0)
 
 
 class SharedHosts:

@@ -202,7 +202,9 @@ fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_k
     assert!(segment() == before, "looking has changed the log");
     fs::remove_dir_all(&data).expect("it is ours");
     cluster.role("restore", 1, &[&file]).succeeds();
-    let _servers = start(&cluster);
+    let [_acceptor, mut proposer] = start(&cluster);
+    // Unlike a client, a learner with `--until-now` does not wait for a cluster to start.
+    proposer.says("leading in ballot");
     prints(until_now(&cluster, &[]), "a\nb\n");
 }
 
