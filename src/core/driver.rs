@@ -520,6 +520,7 @@ impl<'a> Outgoing<'a> {
     }
 
     /// The packets in the order in which they must leave.
+    #[inline]
     pub fn transmits(self) -> impl Iterator<Item = Transmit<'a>> {
         // Acceptors are listed first. On a full path they come last, so that their votes show how long all
         // copies take, and whether the queue has dropped some.
@@ -536,6 +537,7 @@ impl<'a> Outgoing<'a> {
 
 impl<'a> Transmit<'a> {
     /// Every address that gets a copy.
+    #[inline]
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> + use<'a> {
         let Transmit { recipients: (first, others), is_reversed, .. } = *self;
         let mut others = others.iter().copied();

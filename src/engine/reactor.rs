@@ -154,6 +154,7 @@ impl Reactor {
     }
 
     /// Whether the node's proposer leads the cluster that takes values now.
+    #[inline]
     pub fn is_leader(&self) -> bool {
         self.current().and_then(|at| self.clusters[at].node.proposer()).is_some_and(Proposer::leads)
     }
@@ -239,6 +240,7 @@ impl Reactor {
     }
 
     /// Makes the poller report an event when the next turn is due. Returns true instead if it is due now.
+    #[inline]
     pub fn set_alarm(&mut self) -> io::Result<bool> {
         let now = self.event_loop.clock.now();
         let latest = self.wait_max.map_or(Nanos::MAX, |time| now + time);

@@ -85,6 +85,7 @@ fn marks(client: u16) -> u16 {
 }
 
 /// Returns whether these bytes of a batch begin with a converted entry.
+#[inline]
 pub fn is_converted(batch: &[u8]) -> bool {
     ShortHeader::ref_from_prefix(batch).is_ok_and(|(header, _)| header.length.get() & SHORT != 0)
 }

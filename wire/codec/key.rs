@@ -194,6 +194,7 @@ impl Keys {
     }
 
     /// The key with this id.
+    #[inline]
     pub fn get(&self, id: u8) -> Option<&Key> {
         self.0.iter().find(|key| key.id == id)
     }

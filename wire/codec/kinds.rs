@@ -107,6 +107,7 @@ macro_rules! kinds {
             pub const ALL: [Kind; [$($number),+].len()] = [$(Kind::$name),+];
 
             /// The kind of this number.
+            #[inline]
             pub const fn from_wire(number: u8) -> Option<Kind> {
                 match number {
                     $($number => Some(Kind::$name),)+
@@ -115,6 +116,7 @@ macro_rules! kinds {
             }
 
             /// What its declaration says of it.
+            #[inline]
             pub const fn info(self) -> &'static KindInfo {
                 match self {
                     $(Kind::$name => &<$name as FixedBody>::INFO,)+
@@ -319,11 +321,13 @@ impl Kind {
     }
 
     /// Whether processes of this role send this kind.
+    #[inline]
     pub fn sent_by(self, role: Role) -> bool {
         self.info().senders.contains(&role)
     }
 
     /// The flags that this kind may have.
+    #[inline]
     pub const fn flags(self) -> u8 {
         self.info().flags
     }

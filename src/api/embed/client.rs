@@ -214,6 +214,7 @@ impl Client {
     }
 
     /// The caller has ruled out a fork.
+    #[inline]
     pub(super) fn hub(&self) -> &Hub {
         &self.session.peek().hub
     }

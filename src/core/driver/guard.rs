@@ -51,6 +51,7 @@ impl Guard {
     }
 
     /// Who has answered this process.
+    #[inline]
     pub fn presence(&mut self) -> &mut Presence {
         &mut self.presence
     }

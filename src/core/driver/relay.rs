@@ -384,6 +384,7 @@ impl Forwarding {
     }
 
     /// Whose proposals to pass on, and to whom.
+    #[inline]
     pub fn current(&self, now: Nanos) -> Option<(ProcessId, &[SocketAddr])> {
         let (leader, _) = self.leader.filter(|(_, until)| now < *until && !self.to.is_empty())?;
         Some((leader, &self.to))

@@ -29,6 +29,7 @@ pub struct Pulse {
 
 impl Pulse {
     /// The replica takes a turn. A learner that was just opened does not know the log's level yet.
+    #[inline]
     pub fn beat(&mut self, now: Nanos, level: u8) {
         (self.beat, self.level) = (Some(now), self.level.max(level));
     }

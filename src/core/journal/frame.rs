@@ -273,6 +273,7 @@ impl Frame {
     }
 
     /// Removes all records.
+    #[inline]
     pub fn clear(&mut self) {
         self.bytes.truncate(FRAME_LEN);
         (self.records, self.wanted, self.trimmed) = (0, false, None);

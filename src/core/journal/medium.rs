@@ -32,6 +32,7 @@ impl Features {
         }
     }
 
+    #[inline]
     pub(super) fn with(self, other: Features) -> Features {
         Features {
             level_2: self.level_2 || other.level_2,

@@ -208,6 +208,7 @@ impl Presence {
     }
 
     /// Whether this start has answered from this address.
+    #[inline]
     pub fn has_answered(&self, sender: ProcessId, cluster: u32, from: SocketAddr) -> bool {
         self.address_of(sender, cluster) == Some(from)
     }

@@ -23,6 +23,7 @@ impl<'a> PacketRun<'a> {
     }
 
     /// What each packet was parsed from.
+    #[inline]
     pub fn bytes(&self) -> &[&'a [u8]] {
         &self.bytes
     }

@@ -13,6 +13,7 @@ pub fn table_len(role: Role) -> usize {
 }
 
 /// The places that a process may have, in any of its starts, in a table of this length.
+#[inline]
 pub fn places(role: Role, id: u16, len: usize) -> Range<usize> {
     let name = u32::from(id) | (role as u32) << 16;
     // Multiplying by the golden ratio spreads ids evenly, whether they are consecutive or lie in

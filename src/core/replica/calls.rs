@@ -293,6 +293,7 @@ impl Calls {
     }
 
     /// The state machine has applied this many commands, of any client, in this time.
+    #[inline]
     pub fn measure(&mut self, commands: u64, took: Nanos) {
         self.admission.measure(commands, took);
     }

@@ -222,6 +222,7 @@ impl ClusterRuntime {
     }
 
     /// The poller has reported this key of the cluster. Returns whether it means SIGHUP.
+    #[inline]
     pub fn notify(&mut self, key: usize) -> bool {
         let (at, offset) = ((key - self.first_key) / role_sockets::KEYS, key % role_sockets::KEYS);
         if offset < SOCKETS {

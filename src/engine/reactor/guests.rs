@@ -124,12 +124,14 @@ impl Reactor {
     }
 
     /// Moves a learner at the end of its log to the next cluster. The application has seen that end.
+    #[inline]
     pub fn resume_learner(&mut self) {
         if self.stop_of(Role::Learner) == Some(Stop::Moved) {
             self.migrate(Role::Learner);
         }
     }
 
+    #[inline]
     pub fn learner_identity(&self) -> Option<LearnerIdentity<'_>> {
         let sockets = self.clusters.iter().find_map(|cluster| cluster.sockets(Role::Learner))?;
         Some(LearnerIdentity {
@@ -201,10 +203,12 @@ impl Reactor {
         self.clusters.iter().position(|cluster| cluster.node.has(role))
     }
 
+    #[inline]
     fn stop_of(&self, role: Role) -> Option<Stop> {
         self.clusters.iter().find_map(|cluster| cluster.node.driver(role))?.out.stopping()
     }
 
+    #[inline]
     fn learner_place(&mut self) -> Option<&mut Option<Box<Learner>>> {
         self.clusters.iter_mut().find_map(|cluster| cluster.node.learner_mut())
     }

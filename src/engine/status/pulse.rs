@@ -18,11 +18,13 @@ impl SharedPulse {
         Arc::new(SharedPulse { pulse: Mutex::default(), clock: Clock::start() })
     }
 
+    #[inline]
     pub fn lock(&self) -> MutexGuard<'_, Pulse> {
         self.pulse.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// See [`Pulse::beat`].
+    #[inline]
     pub fn beat(&self, level: u8) {
         self.lock().beat(self.clock.now(), level);
     }

@@ -207,6 +207,7 @@ pub fn is_refusal(reply: &[u8]) -> bool {
     matches!(refusal(reply), CallError::Refused(_))
 }
 
+#[inline]
 fn content<'a>(reply: &'a [u8], kind: &[u8]) -> Option<&'a [u8]> {
     reply.strip_prefix(kind)?.strip_suffix(b"}")
 }

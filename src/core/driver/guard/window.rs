@@ -66,6 +66,7 @@ impl ReplayWindow {
     }
 
     /// Notes that the packet with this number came.
+    #[inline]
     pub fn mark(&mut self, number: u64) {
         if number >= self.next {
             // The words in between held packets that are too old now.
@@ -78,10 +79,12 @@ impl ReplayWindow {
     }
 }
 
+#[inline]
 fn word(number: u64) -> usize {
     (number / 64) as usize % WORDS
 }
 
+#[inline]
 fn bit(number: u64) -> u64 {
     1 << (number % 64)
 }

@@ -60,6 +60,7 @@ impl Membership {
     }
 
     /// The log whose lists count. `None`: it has nothing to lose, and takes the list of any log.
+    #[inline]
     pub fn bound_log(&self) -> Option<u32> {
         [self.log_id, self.holds()].into_iter().find(|log_id| *log_id != 0)
     }
