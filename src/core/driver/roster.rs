@@ -466,6 +466,7 @@ impl Roster {
     }
 
     /// The leader decides between two starts of a guest. Meanwhile both get copies, if both run.
+    #[cold]
     fn insert(&mut self, new: RosterEntry, out: &mut Outbox) -> bool {
         if new.sender.role.is_guest() {
             let is_twin = |known: &RosterEntry| name(known) == name(&new);
@@ -489,6 +490,7 @@ impl Roster {
     }
 
     /// A process has said that it ends.
+    #[cold]
     fn leaves(&mut self, sender: ProcessId) {
         let before = self.heard.len();
         self.heard.retain(|known| known.sender != sender);

@@ -88,6 +88,7 @@ impl Roster {
     }
 
     /// Tells the earlier of two starts with one id where the later one is. They must meet, so that one ends.
+    #[cold]
     pub(super) fn introduce_twin(&self, earlier: SocketAddr, later: &RosterEntry, out: &mut Outbox) {
         if matches!(self.me.role, Role::Proposer | Role::Acceptor) {
             self.tell(earlier, [later].into_iter(), out);
@@ -95,6 +96,7 @@ impl Roster {
     }
 
     /// Gets to know the learners to which this process shall pass proposals on, and stays known to them.
+    #[cold]
     pub(super) fn meet(&mut self, now: Nanos, behind: &[Listener], out: &mut Outbox) {
         let is_learner = |one: &&Listener| one.role == Role::Learner as u8;
         if now >= self.introductions.meeting_at {
