@@ -1,16 +1,16 @@
 #!/usr/bin/env bash
 # capi.sh [PREFIX]: builds the library for C, and installs it below PREFIX (default: /usr/local), with its header and its data
 # for pkg-config. DESTDIR comes before PREFIX, as with make. BUILT names a directory that has libpaxos_c.so already.
-# PROFILE=dev installs a quick build.
+# PROFILE=release leaves link-time optimization out, and PROFILE=dev installs a quick build.
 set -euo pipefail
 if [[ $(uname -s) != Linux ]]; then
-    echo "capi.sh needs Linux. Elsewhere run: cargo build --release --package paxos-c" >&2
+    echo "capi.sh needs Linux. Elsewhere run: cargo build --profile lto --package paxos-c" >&2
     exit 2
 fi
 
 root=$(dirname "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")")
 prefix=$(realpath -ms -- "${1:-/usr/local}")
-profile=${PROFILE:-release}
+profile=${PROFILE:-lto}
 [[ ${BUILT-} ]] || cargo build --locked --manifest-path "$root/Cargo.toml" --package paxos-c --profile "$profile" >&2
 built=${BUILT:-${CARGO_TARGET_DIR:-$root/target}/${profile/#dev/debug}}
 version=$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' "$root/Cargo.toml")

@@ -5,7 +5,7 @@ set -euo pipefail
 mkdir -p "${1:?usage: release.sh DIR}"
 out=$(cd "$1" && pwd)
 cd "$(dirname "$0")/.."
-profile=${PROFILE:-release}
+profile=${PROFILE:-lto}
 target=$(rustc --print host-tuple)
 name=paxos-v$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml)-$target
 export CARGO_TARGET_DIR=$PWD/target/dist
