@@ -46,7 +46,9 @@ impl Proposer {
             self.fitness.progress = now;
         }
         let alone = !self.hears_majority(now, suspect) && now >= suspect;
-        let stuck = now.saturating_sub(self.fitness.progress.max(self.disk_patience.excused_at)) >= patience;
+        // Behind a full queue, a loss and its repeat each take a long round trip.
+        let queued = if self.leads() { (2 * self.leader.sender.rto.round_trip()).min(suspect) } else { 0 };
+        let stuck = now >= self.fitness.progress.max(self.disk_patience.excused_at) + patience + queued;
         if self.hears_majority(now, suspect) {
             self.fitness.first_contact = FirstContact::Settled;
         }

@@ -20,7 +20,7 @@ use super::controls::ControlQueue;
 use super::path::Pacemaker;
 use super::stragglers::Stragglers;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, PACE, Proposer, RETRANSMIT, Setup};
-use crate::limits::{ACCEPTORS_MAX, FIRST_WINDOW, MS, NAGLE_INSTANCES};
+use crate::limits::{ACCEPTORS_MAX, COPIES_FEW, FIRST_WINDOW, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
 use wire::{
     Ack, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, PACKET_MAX, Packet, Phase2a, Role, flags, level,
@@ -217,6 +217,10 @@ impl Proposer {
     /// Phase 1 of a span is done: gets ready to send its instances.
     pub(super) fn begin_phase2(&mut self, now: Nanos, out: &mut Outbox) {
         self.leader.begin(self.frontier());
+        if self.leader.since.is_none() && out.host().is_unicast {
+            // The first flight crosses the link in several copies, which a narrow one would queue for too long.
+            self.leader.sender.path.restart(FIRST_WINDOW / COPIES_FEW);
+        }
         self.leader.since.get_or_insert(now);
         self.fitness.progress = now;
         self.follower.askers.begin(now);
@@ -431,8 +435,12 @@ impl Proposer {
                 self.judge_path(now, acceptor, from, packet, out);
             }
             self.measure(now, from, body, out);
-            if self.leader.sender.rto.is_watching() && self.proposals.can_advance() {
-                self.leader.sender.rto.answered(now, body.heard_until());
+            if self.leader.sender.rto.is_watching() {
+                if self.proposals.can_advance() {
+                    self.leader.sender.rto.answered(now, body.heard_until());
+                } else if self.leader.sender.path.has_many_copies() && !out.is_sibling(To::Peer(from)) {
+                    self.leader.sender.rto.answered_in_part(body.heard_until());
+                }
             }
         }
     }

@@ -113,7 +113,9 @@ impl Proposer {
             true => out.host().copies,
             false => self.acceptors.set.len(),
         };
-        let count = self.leader.sender.path.probes(length);
+        // Where answers have lately been late and not lost, the copies of several probes would fill the queue.
+        let is_slow = self.leader.sender.path.has_many_copies() && self.leader.sender.rto.was_early();
+        let count = if is_slow { 1 } else { self.leader.sender.path.probes(length) };
         for instance in self.leader.sender.probes(&probe, count, length * copies) {
             self.resend_2a(now, instance, out);
         }

@@ -133,6 +133,11 @@ impl Rto {
         self.doubled() >= self.max
     }
 
+    /// Whether a timeout has lately come too early, on a path that is slower than a LAN.
+    pub fn was_early(&self) -> bool {
+        self.caution.0 >= FIRST_MAX / 2
+    }
+
     /// Whether [`Rto::answered`] has anything to decide.
     #[inline]
     pub fn is_watching(&self) -> bool {
@@ -150,6 +155,14 @@ impl Rto {
             }
             _ if now >= self.caution.1 => self.caution.0 = 0,
             _ => {}
+        }
+    }
+
+    /// Like [`Rto::answered`], while other peers must still answer. If this one has not heard the last probes,
+    /// they wait at a slow link, and so do the copies for the others.
+    pub fn answered_in_part(&mut self, heard_until: u64) {
+        if self.probe.is_some_and(|(sequence, _)| heard_until <= sequence) {
+            self.limit_probe_rate();
         }
     }
 
@@ -196,6 +209,17 @@ mod tests {
         assert_eq!(rto.timeout(), 80 * MS);
         rto.probes(130 * MS, 20);
         assert_eq!(rto.timeout(), 40 * MS, "one loss does not show that the queue has gone");
+    }
+
+    #[test]
+    fn probes_that_wait_at_a_slow_link_delay_the_next_ones() {
+        for (heard_until, timeout) in [(8, 10 * MS), (7, 160 * MS)] {
+            let mut rto = Rto::new(MS, 200 * MS);
+            rto.probes(10 * MS, 7);
+            rto.count_probe(28_000);
+            rto.answered_in_part(heard_until);
+            assert_eq!(rto.timeout(), timeout);
+        }
     }
 
     #[test]
