@@ -3,12 +3,16 @@
 use crate::run;
 
 /// Three nodes whose receive buffers have this size, on paths that exist before they start.
-fn unicast_nodes(paths: &str, kib: u64) -> String {
+fn nodes(paths: &str, kib: u64) -> String {
     format!(
-        "there is no multicast; {paths}; suspicion after 600ms; acceptors have {kib} KiB; proposers have {kib} KiB; \
-         learners have {kib} KiB; segments of 16384 KiB; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
-         disk of acceptors takes 1ms; expect proposer 1 leads within 9s; pass 2s"
+        "{paths}; suspicion after 600ms; acceptors have {kib} KiB; proposers have {kib} KiB; learners have {kib} KiB; \
+         segments of 16384 KiB; nodes 1 2 3; 3 durable acceptors; 3 proposers; disk of acceptors takes 1ms; \
+         expect proposer 1 leads within 9s; pass 2s"
     )
+}
+
+fn unicast_nodes(paths: &str, kib: u64) -> String {
+    nodes(&format!("there is no multicast; {paths}"), kib)
 }
 
 /// A link of 20 Mbit/s carries 1,760 of these values in a second, or 880 to each of two followers.
@@ -37,6 +41,32 @@ fn the_way_to_a_farther_majority_is_not_taken_for_a_queue() {
              crash acceptor 2; lose 1%; pass {idle}; {}; expect clients done within 4s",
             unicast_nodes("hosts 1 and 3 are 20ms apart; hosts 2 and 3 are 20ms apart", 4096),
             import(9, 4000)
+        ));
+    }
+}
+
+#[test]
+fn a_policer_is_filled_and_drops_little() {
+    for (cluster, values) in [(nodes("calm", 4096), 3600), (unicast_nodes("calm", 4096), 1800)] {
+        for client in [1, 11] {
+            run(&format!(
+                "{cluster}; links carry 20 Mbit/s behind a policer; begin counting; {}; pass 2s; \
+                 expect at most 0 campaigns; begin counting; expect {values} more delivered within 3s; \
+                 expect at most 1000 drops; expect at most 0 campaigns",
+                import(client, 9000)
+            ));
+        }
+    }
+}
+
+#[test]
+fn the_copies_of_a_first_flight_cause_no_election_on_a_narrow_link() {
+    for (acceptors, kib) in [(3, 64), (5, 64), (3, 1500), (5, 1500)] {
+        run(&format!(
+            "there is no multicast; suspicion after 400ms; {acceptors} durable acceptors; 2 proposers; 1 learners; \
+             expect proposer 1 leads within 9s; pass 1s; begin counting; links carry 2 Mbit/s behind {kib} KiB; {}; \
+             pass 3s; expect at most 0 campaigns",
+            import(15, 2000)
         ));
     }
 }

@@ -37,11 +37,11 @@ impl Sender {
     /// Returns whether it has left before.
     #[inline]
     pub fn sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
-        let is_repeat = self.sendings.mark(item, now, sequence);
+        let earlier = self.sendings.mark(item, now, sequence);
         if let Some(length) = length {
-            self.path.sent(now, sequence, length, is_repeat);
+            self.path.sent(now, sequence, length, earlier);
         }
-        is_repeat
+        earlier.is_some()
     }
 
     /// An answer names this item as the newest. Returns whether that has measured a round trip. It has not if

@@ -23,10 +23,13 @@ impl Adversary {
         self.say("begin counting");
         self.next_client("2000 values of 1300 bytes");
         self.cluster.is_long = true;
-        let queue = self.queue_kib();
+        let (rates, queue) = match self.chance.percent(25) {
+            true => (&[5, 8][..], "a policer".to_owned()),
+            false => (&[2, 3, 5, 8][..], format!("{} KiB", self.queue_kib())),
+        };
         for _ in 0..2 {
-            let rate = self.chance.pick(&[2, 3, 5, 8]);
-            self.say(format!("links carry {rate} Mbit/s behind {queue} KiB"));
+            let rate = self.chance.pick(rates);
+            self.say(format!("links carry {rate} Mbit/s behind {queue}"));
             self.wait_out(2_000);
         }
         self.say("expect at most 0 campaigns");

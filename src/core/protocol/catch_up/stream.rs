@@ -163,8 +163,13 @@ impl Stream {
                 Some(last) => last.until += 1,
                 None => request.push(Range::new(instance, instance + 1)).expect("the request is not full"),
             }
-            self.waste += u64::from(self.sender.sendings.mark(instance, now, self.sequence));
-            self.sender.path.sent(now, self.sequence, (bounds.packets_each * self.packet) as usize, is_cut);
+            self.waste += u64::from(self.sender.sendings.mark(instance, now, self.sequence).is_some());
+            self.sender.path.sent(
+                now,
+                self.sequence,
+                (bounds.packets_each * self.packet) as usize,
+                is_cut.then_some(sending.at),
+            );
             (self.sequence, self.asked_until) = (self.sequence + 1, self.asked_until.max(instance + 1));
         }
         if !request.is_empty() {

@@ -25,7 +25,10 @@ impl Client {
 
     /// Sends an entry straight to the leader, unless that path is in doubt.
     fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
-        let is_blocked = self.direct_failures >= DIRECT_FAILURES && now < self.detour_ends;
+        // Behind a policer the timeouts were no sign of a blocked path, and a detour would add copies.
+        let is_blocked = self.direct_failures >= DIRECT_FAILURES
+            && now < self.detour_ends
+            && !self.sender.path.is_policed();
         let to = match self.direct {
             Some(leader) if !self.is_overdue && !is_blocked => To::Peer(leader),
             _ => {
@@ -141,7 +144,9 @@ impl Client {
             }
             let doublings = sending.times.saturating_sub(PROMPT_SENDS).min(10);
             let waited = now.saturating_sub(sending.at) > self.sender.rto.round_trip() << doublings;
-            if lost && !self.ack.has(number) && (sending.times < RESEND_LIMIT || waited) {
+            // A policer explains the many sendings, and its pace already bounds the next ones.
+            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.path.is_policed();
+            if lost && !self.ack.has(number) && is_due {
                 self.sender.lost(now, number);
                 if !self.sender.path.is_clear(now, PACE, out) {
                     return;

@@ -17,7 +17,7 @@ impl Proposer {
         self.leader
             .sender
             .rto
-            .set_path(out.host().round_trips.quorum.max(self.leader.sender.path.queued_round_trip()));
+            .set_path(out.host().round_trips.quorum.max(self.leader.sender.path.patience()));
         if !self.may_have_lost() {
             return;
         }

@@ -10,8 +10,8 @@
 //!    of TCP (RFC 9002 §7). A sender below a ceiling paces its packets.
 //!
 //! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
-//! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A policer has no queue,
-//! but drops far more than half. The sender then paces itself by what gets through. On a fast network none of this acts.
+//! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A [`Policer`] has
+//! no queue, and shows by a higher pace that delivers no more. On a fast network none of this acts.
 //!
 //! RFC 8085 §3.1 asks that every timeout slow the sender. This controller departs from that for the same reason.
 //!
@@ -23,6 +23,7 @@
 
 mod distance;
 mod losses;
+mod policer;
 
 use super::rto::PROBE_PACKETS;
 use crate::limits::{COPIES_FEW, MS};
@@ -31,6 +32,7 @@ use crate::protocol::{Nanos, Outbox};
 use alloc::collections::VecDeque;
 use distance::Distance;
 use losses::Losses;
+use policer::Policer;
 
 const SECOND: Nanos = 1_000 * MS;
 /// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
@@ -54,14 +56,6 @@ const REORDERING_STEPS: u64 = 8;
 /// After this time or so many round trips without a loss, the path has become wider.
 const CAUTION: Nanos = 3 * SECOND;
 const CAUTION_ROUND_TRIPS: u64 = 64;
-/// The share of repeats is judged in periods with at least this length, and so many packets.
-const PERIOD: Nanos = 250 * MS;
-const PERIOD_PACKETS: u64 = 256;
-/// Behind a policer each packet needs more than so many repeats. Half of all packets lost at random cost under two.
-const REPEATS_MAX: u64 = 3;
-/// After so many such periods in a row, a policer is assumed for this time.
-const POLICER_PERIODS: u32 = 3;
-const POLICER_LIFE: Nanos = 20 * SECOND;
 /// What the pacer allows in this time leaves at once, so that packets still form runs.
 const BURST: Nanos = 2 * MS;
 /// No wait follows a longer round trip. The samples may be old, and only a packet brings new ones.
@@ -92,16 +86,6 @@ struct Ceiling {
     lowered_at: Nanos,
     /// Until then it grows slowly.
     cautious_until: Nanos,
-}
-
-/// The bytes that were sent in one [`PERIOD`].
-#[derive(Clone, Copy, Default)]
-struct Period {
-    began: Nanos,
-    new: u64,
-    repeated: u64,
-    /// How many periods before it looked like a policer.
-    streak: u32,
 }
 
 /// The congestion controller of one path.
@@ -146,10 +130,7 @@ pub struct Controller {
     ceiling: Option<Ceiling>,
     /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
     is_one_of_many: bool,
-    period: Period,
-    /// The bytes per second that a policer allows, and until when.
-    policed_rate: u64,
-    policed_until: Nanos,
+    policer: Policer,
     /// When the path will have carried what was paced.
     paced_until: Nanos,
     /// For the packets that nobody confirms.
@@ -186,9 +167,7 @@ impl Controller {
             drain: None,
             ceiling: None,
             is_one_of_many: false,
-            period: Period::default(),
-            policed_rate: 0,
-            policed_until: 0,
+            policer: Policer::new(packet as u64),
             paced_until: 0,
             extras: TokenBucket::default(),
         }
@@ -225,13 +204,14 @@ impl Controller {
         self.unit
     }
 
-    /// Forgets all about the path, because packets take another one from now on.
+    /// Packets take another path from now on. Only a policer is remembered, since it usually guards the sender's own link.
     pub fn restart(&mut self, window: usize) {
         self.forget_flight();
         let unconfirmed = core::mem::take(&mut self.unconfirmed);
         *self = Controller {
             unconfirmed,
             is_one_of_many: self.is_one_of_many,
+            policer: self.policer,
             ..Controller::new(self.packet as usize, window, 0)
         };
     }
@@ -273,18 +253,20 @@ impl Controller {
 
     /// How many bytes arrive in this time at the present pace. The samples alone would count lost ones too.
     pub fn carries(&self, time: Nanos) -> u64 {
-        (self.recent.rate.saturating_mul(time) / SECOND)
+        (self.recent.rate.min(self.policer.rate().unwrap_or(u64::MAX)).saturating_mul(time) / SECOND)
             .min(self.limit().saturating_mul(time) / self.round_trip.max(1))
     }
 
-    /// The round trip while packets queue, and otherwise 0. A shorter timeout would only lengthen the queue.
+    /// A shorter timeout would only lengthen a queue, or come before the paced packets that reveal a loss.
     #[inline]
-    pub fn queued_round_trip(&self) -> Nanos {
-        if self.is_loaded() && self.round_trip >= self.distance().saturating_add(NOISE) {
-            self.round_trip()
-        } else {
-            0
-        }
+    pub fn patience(&self) -> Nanos {
+        let revealed = self.policer.time_for(self.floor()).min(ROUND_TRIP_MAX);
+        if revealed > 0 || self.has_queue() { self.round_trip() + revealed } else { 0 }
+    }
+
+    #[inline]
+    fn has_queue(&self) -> bool {
+        self.is_loaded() && self.round_trip >= self.distance().saturating_add(NOISE)
     }
 
     #[inline]
@@ -303,10 +285,15 @@ impl Controller {
         if self.is_below_floor() || !self.has_room() { 1 } else { packets_for(PROBE_PACKETS, length).max(1) }
     }
 
+    #[inline]
+    pub fn is_policed(&self) -> bool {
+        self.policer.rate().is_some()
+    }
+
     /// Whether the path sets the pace.
     #[inline]
     pub fn is_limiting(&self) -> bool {
-        4 * self.recent.flight >= 3 * self.limit()
+        4 * self.recent.flight >= 3 * self.limit() || self.is_policed()
     }
 
     /// Whether a packet may leave now. If not, a confirmation or this `timer` brings the next chance. The probes
@@ -320,17 +307,18 @@ impl Controller {
         has_room && !is_early
     }
 
-    /// A packet leaves, for the first time or again.
+    /// A packet leaves. It may repeat one that has left at an `earlier` time.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
+    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, earlier: Option<Nanos>) {
+        let is_repeat = earlier.is_some();
         let is_light = is_repeat && self.has_many_copies();
-        let length = if is_light { length as u64 * self.unit / self.packet } else { length as u64 };
+        let whole = length as u64;
+        let length = if is_light { whole * self.unit / self.packet } else { whole };
         self.sent += length;
         self.losses.count(u64::from(!is_repeat), u64::from(is_repeat));
-        let period = &mut self.period;
-        *if is_repeat { &mut period.repeated } else { &mut period.new } += length;
-        if now >= period.began + PERIOD && period.new + period.repeated >= PERIOD_PACKETS * self.packet {
-            self.end_period(now);
+        // A probe may repeat a packet that has arrived, so it tells nothing about the loss.
+        if earlier.is_none_or(|earlier| earlier <= self.confirmed_at) {
+            self.policer.count_sent(now, whole, earlier, self.round_trip());
         }
         if self.unconfirmed.len() == self.unconfirmed.capacity() {
             self.unconfirmed.pop_back(); // The next record counts its bytes.
@@ -338,8 +326,8 @@ impl Controller {
         let flight = self.sent - self.confirmed;
         self.was_full = flight >= self.limit();
         self.unconfirmed.push_back(SentPacket { sequence, at: now, total: self.sent, flight, is_light });
-        if now < self.policed_until {
-            let until = self.paced_until.max(now) + length * SECOND / self.policed_rate;
+        if self.is_policed() {
+            let until = self.paced_until.max(now) + self.policer.time_for(whole);
             self.paced_until = until.min(now + ROUND_TRIP_MAX);
         } else if let Some(ceiling) = self.ceiling {
             // The pace is a little above the rate, so that it only spreads bursts (RFC 9002 §7.7).
@@ -354,7 +342,8 @@ impl Controller {
     /// each round trip. They share the queue with the others, so the limit falls until both fit.
     /// `may_borrow` lets it take from later round trips.
     pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
-        let cost = length as u64 * self.round_trip() / self.limit();
+        let cost =
+            (length as u64 * self.round_trip() / self.limit()).max(self.policer.time_for(length as u64));
         self.extras.try_spend(now, cost, if may_borrow { SECOND } else { self.round_trip() } + cost)
     }
 
@@ -381,6 +370,7 @@ impl Controller {
     #[inline]
     pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, arrived: u64, lost: u64) {
         self.losses.count(arrived, lost);
+        self.policer.count_arrivals(sent_at, arrived, lost);
         if lost > 0 {
             self.lost(now, sent_at);
         }
@@ -406,7 +396,7 @@ impl Controller {
         let prompt = self.prompt.iter().copied().filter(|_| now < self.prompt_until);
         self.round_trip = prompt.fold(self.recent.round_trip, Nanos::min);
         // A shaper lets a short burst pass at any speed, so only a longer time proves a rate.
-        let is_saturated = self.queued_round_trip() > 0 && self.drain.is_none();
+        let is_saturated = (self.has_queue() || self.is_policed()) && self.drain.is_none();
         let proven = flight.min(self.limit()) * SECOND / round_trip.max(NOISE);
         self.rate = if is_saturated { self.carries(SECOND) } else { self.rate.max(proven) };
         self.update_base(now, sample);
@@ -425,7 +415,7 @@ impl Controller {
         let is_queue_short = self.round_trip.saturating_sub(self.distance()) < jitter_max;
         if self.losses.is_random(now, sent_at, self.round_trip) && is_queue_short {
             self.ceiling.iter_mut().for_each(|ceiling| ceiling.cautious_until = now);
-        } else if self.queued_round_trip() > 0 {
+        } else if self.has_queue() {
             self.overflowed(now, sent_at);
         }
     }
@@ -454,20 +444,6 @@ impl Controller {
     pub fn has_room(&self) -> bool {
         let reserve = if self.was_full && self.ceiling.is_none() { self.limit() / 4 } else { 0 };
         self.sent - self.confirmed + reserve < self.limit()
-    }
-
-    #[cold]
-    fn end_period(&mut self, now: Nanos) {
-        let Period { began, new, repeated, streak } = self.period;
-        // In an outage there are only repeats.
-        let streak = if new > self.floor() && repeated > REPEATS_MAX * new { streak + 1 } else { 0 };
-        if streak >= POLICER_PERIODS {
-            self.policed_rate = (new.saturating_mul(SECOND) / (now - began)).max(self.floor());
-            self.policed_until = now + POLICER_LIFE;
-        } else if 16 * repeated < new {
-            self.policed_rate = self.policed_rate.saturating_add(self.policed_rate / 4);
-        }
-        self.period = Period { began: now, new: 0, repeated: 0, streak };
     }
 
     fn update_base(&mut self, now: Nanos, sample: Sample) {

@@ -55,7 +55,7 @@ fn run(link: Link, has_rival: bool) -> Outcome {
             rival_flight += 1.0;
         } else if !is_rival && controller.is_clear(now, 0, &mut out) {
             sequence += 1;
-            controller.sent(now, sequence, PACKET, false);
+            controller.sent(now, sequence, PACKET, None);
         } else {
             continue;
         }
@@ -134,6 +134,51 @@ fn a_longer_route_is_believed_after_ten_seconds_or_when_the_receivers_change() {
     }
 }
 
+/// Offers a packet every 100 µs for ten seconds, as far as the pace allows, and repeats each that does not
+/// arrive. Returns how many have left and how many have arrived after the first two seconds.
+fn offer(mut arrives: impl FnMut(Nanos) -> bool) -> (u64, u64) {
+    let (mut policer, mut now, mut earlier) = (Policer::new(PACKET as u64), 0, None);
+    let (mut sent, mut arrived) = (0, 0);
+    while now < 10 * SECOND {
+        policer.count_sent(now, PACKET as u64, earlier, MS);
+        earlier = (!arrives(now)).then_some(now);
+        if now >= 2 * SECOND {
+            (sent, arrived) = (sent + 1, arrived + u64::from(earlier.is_none()));
+        }
+        now += policer.time_for(PACKET as u64).max(100 * US);
+    }
+    (sent, arrived)
+}
+
+/// Lets one packet pass in each `slot`, and bursts of 40, until it `ends`.
+fn policer(slot: Nanos, ends: Nanos) -> impl FnMut(Nanos) -> bool {
+    let mut bucket = TokenBucket::default();
+    move |now| now >= ends || bucket.try_spend(now, slot, 40 * slot)
+}
+
+#[test]
+fn a_policer_is_filled_and_not_flooded_however_much_it_drops_at_first() {
+    for slot in [150 * US, 300 * US, MS, 5 * MS] {
+        let (sent, arrived) = offer(policer(slot, Nanos::MAX));
+        assert!(100 * sent <= 115 * arrived && arrived * slot >= 7 * SECOND, "{slot}: {arrived} of {sent}");
+    }
+}
+
+#[test]
+fn the_pace_soon_leaves_a_policer_behind_that_has_gone() {
+    let (_, arrived) = offer(policer(2 * MS, 2 * SECOND));
+    assert!(arrived >= 55_000, "{arrived} of 80,000");
+}
+
+#[test]
+fn random_loss_costs_little_more_than_one_period_at_a_lower_pace() {
+    for percent in [10, 30, 50] {
+        let mut random = Random::new(percent);
+        let (sent, _) = offer(|_| random.between(0, 100) >= percent);
+        assert!(sent >= 79_000, "{percent} %: {sent} of 80,000");
+    }
+}
+
 #[test]
 fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
     let mut controller = Controller::new(PACKET, FIRST_WINDOW, 0);
@@ -155,7 +200,7 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
 fn a_full_window_opens_for_a_run_of_packets_and_not_for_each() {
     let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
     let mut controller = Controller::new(PACKET, 40 * PACKET, 64);
-    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, false));
+    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, None));
     let opens_at = (1..40).find(|until| {
         controller.confirm(10 * MS, *until, false);
         controller.is_clear(10 * MS, 0, &mut out)

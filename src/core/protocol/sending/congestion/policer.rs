@@ -1,0 +1,217 @@
+//! Finds the rate of a policer, which drops packets without a queue.
+//!
+//! Heavy loss without a queue may also be random. So the sender slows down to a little less than what has
+//! arrived. Behind a policer that ends the loss, and the pace stays for as long as it does. Random loss takes
+//! the same share at any pace, so the higher pace delivers more, and the sender returns to it.
+
+use super::SECOND;
+use crate::limits::MS;
+use crate::protocol::Nanos;
+
+/// The loss is judged in periods with at least this length, and so many round trips.
+const PERIOD: Nanos = 100 * MS;
+const PERIOD_ROUND_TRIPS: u64 = 4;
+/// A period also needs so many packets. Fewer do while the sender is paced, so that a low pace can soon rise.
+const PERIOD_PACKETS: u64 = 128;
+const PACED_PACKETS: u64 = 32;
+/// A longer period has had pauses, and says nothing about the path.
+const PERIOD_MAX: Nanos = 2 * SECOND;
+/// The lowest pace, in packets per second.
+const PACKETS_MIN: u64 = 64;
+/// Random loss takes at most half of all packets. If two periods in a row lose this percentage, it is a flood.
+const FLOOD_PERCENT: u64 = 75;
+/// So many repeats with hardly a new packet end a period early.
+const FLOOD_PACKETS: u64 = 512;
+/// If this percentage is lost for so long, the sender tries a lower pace. Each trial costs random loss
+/// about a period, so the next one waits longer.
+const SUSPECT_PERCENT: u64 = 20;
+const SUSPECT_TIME: Nanos = 1_200 * MS;
+const RETRY: Nanos = 8 * SECOND;
+/// A pace that loses more than this percentage is too high.
+const EXCESS_PERCENT: u64 = 8;
+/// A pace that has proved right is kept for so long while the loss goes on, since other traffic may cause that.
+const TRUST_MAX: Nanos = 3 * SECOND;
+/// A pace that the sender does not need is kept for so long.
+const LIFE: Nanos = 20 * SECOND;
+/// By how many sixteenths the pace rises in each period. It creeps up to a policer that is still there, and
+/// soon leaves one behind that has gone.
+const RISES: [u64; 13] = [1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 4, 4, 8];
+
+#[derive(Clone, Copy, Default)]
+struct Period {
+    began: Nanos,
+    bytes: u64,
+    repeated_bytes: u64,
+    /// The copies that receivers have reported on, and those of them that are lost.
+    reported: u64,
+    lost: u64,
+}
+
+/// What a period has shown. Rates are bytes per second.
+#[derive(Clone, Copy)]
+struct Outcome {
+    length: Nanos,
+    sent: u64,
+    new: u64,
+    arrived: u64,
+}
+
+impl Outcome {
+    fn loses(&self, percent: u64) -> bool {
+        100 * self.arrived < (100 - percent) * self.sent
+    }
+}
+
+#[derive(Clone, Copy)]
+enum State {
+    /// The periods have lost much since then. If the last one was a `flood`, this rate of it has arrived.
+    Free {
+        suspect_since: Option<Nanos>,
+        flood: Option<u64>,
+    },
+    Paced(Pace),
+}
+
+const FREE: State = State::Free { suspect_since: None, flood: None };
+
+#[derive(Clone, Copy)]
+struct Pace {
+    rate: u64,
+    /// The most that the path has lately carried. The pace stays above a third of it, and returns to it quickly.
+    proven: u64,
+    /// The next place in [`RISES`].
+    rises: usize,
+    /// For how long it may still lose too much.
+    trust: Nanos,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Policer {
+    packet: u64,
+    period: Period,
+    /// Only the packets from this time on are judged, because earlier losses belong to another pace.
+    since: Nanos,
+    state: State,
+    next_trial: Nanos,
+}
+
+impl Policer {
+    pub fn new(packet: u64) -> Policer {
+        Policer { packet, period: Period::default(), since: 0, state: FREE, next_trial: 0 }
+    }
+
+    /// The bytes per second that may leave, if the sender must pace itself.
+    #[inline]
+    pub fn rate(&self) -> Option<u64> {
+        match self.state {
+            State::Free { .. } => None,
+            State::Paced(pace) => Some(pace.rate),
+        }
+    }
+
+    /// How long so many bytes take at that pace.
+    #[inline]
+    pub fn time_for(&self, bytes: u64) -> Nanos {
+        self.rate().map_or(0, |rate| bytes * SECOND / rate)
+    }
+
+    #[inline]
+    pub fn count_arrivals(&mut self, sent_at: Nanos, arrived: u64, lost: u64) {
+        if sent_at >= self.since {
+            self.period.reported += arrived + lost;
+            self.period.lost += lost;
+        }
+    }
+
+    /// A packet leaves. It is new, or replaces one that has left at an `earlier` time and is known to be lost.
+    #[inline]
+    pub fn count_sent(&mut self, now: Nanos, length: u64, earlier: Option<Nanos>, round_trip: Nanos) {
+        let packets = if self.rate().is_some() { PACED_PACKETS } else { PERIOD_PACKETS };
+        // A flood takes the heartbeats with it, so it must end soon.
+        let is_plain =
+            self.period.repeated_bytes >= (self.period.bytes / 8 * 7).max(FLOOD_PACKETS * self.packet);
+        let least = (if is_plain { PERIOD / 4 } else { PERIOD }).max(PERIOD_ROUND_TRIPS * round_trip);
+        let elapsed = now.saturating_sub(self.period.began);
+        if elapsed > PERIOD_MAX {
+            (self.state, self.since) = (FREE, now);
+            self.period = Period { began: now, ..Period::default() };
+        } else if self.period.bytes >= packets * self.packet && elapsed >= least {
+            self.end_period(now);
+        }
+        self.period.bytes += length;
+        self.period.repeated_bytes += if earlier >= Some(self.since) { length } else { 0 };
+    }
+
+    #[cold]
+    fn end_period(&mut self, now: Nanos) {
+        let Period { began, bytes, repeated_bytes, reported, lost } =
+            core::mem::replace(&mut self.period, Period { began: now, ..Period::default() });
+        let length = now - began;
+        let [sent, new] = [bytes, bytes - repeated_bytes].map(|bytes| bytes.saturating_mul(SECOND) / length);
+        // Only reports show a lost copy that needed no repeat, and only repeats show a lost repeat.
+        let arrived =
+            if reported < PACED_PACKETS { new } else { (sent - sent * lost / reported).clamp(new / 2, new) };
+        let outcome = Outcome { length, sent, new, arrived };
+        self.state = match self.state {
+            State::Free { suspect_since, flood } => self.watch(now, outcome, suspect_since, flood),
+            State::Paced(pace) if outcome.loses(EXCESS_PERCENT) => self.slow_down(now, outcome, pace),
+            State::Paced(pace) => self.speed_up(now, outcome, pace),
+        };
+    }
+
+    fn watch(
+        &mut self,
+        now: Nanos,
+        outcome: Outcome,
+        suspect_since: Option<Nanos>,
+        flood: Option<u64>,
+    ) -> State {
+        // The majority sets the pace, so a loss that needs no repeats is no reason to slow down.
+        if !(Outcome { arrived: outcome.new, ..outcome }).loses(SUSPECT_PERCENT) {
+            self.since = now - outcome.length;
+            return FREE;
+        }
+        let (suspect_since, is_flood) = (suspect_since.unwrap_or(now), outcome.loses(FLOOD_PERCENT));
+        if let Some(before) = flood.filter(|_| is_flood) {
+            // The first period counts packets whose loss has not shown yet, and the second may be all repeats.
+            return self.begin(now, outcome.arrived.max(before / 4), TRUST_MAX);
+        }
+        if now >= self.next_trial.max(suspect_since + SUSPECT_TIME) {
+            self.next_trial = now + RETRY;
+            return self.begin(now, outcome.arrived / 8 * 7, 0);
+        }
+        State::Free { suspect_since: Some(suspect_since), flood: is_flood.then_some(outcome.arrived) }
+    }
+
+    fn begin(&mut self, now: Nanos, arrived: u64, trust: Nanos) -> State {
+        self.since = now;
+        let rate = (arrived / 8 * 7).max(self.least());
+        // Far below the least pace the path has stalled, which tells no rate to creep up to.
+        let rises = if arrived < self.least() / 2 { RISES.len() - 1 } else { 0 };
+        State::Paced(Pace { rate, proven: arrived, rises, trust })
+    }
+
+    fn slow_down(&mut self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
+        self.since = now;
+        let Some(trust) = pace.trust.checked_sub(outcome.length) else { return FREE };
+        let fitting = pace.rate / 8 * 7 * (outcome.arrived * 256 / outcome.sent) / 256;
+        let proven = pace.proven - pace.proven / if outcome.loses(FLOOD_PERCENT) { 2 } else { 8 };
+        State::Paced(Pace { rate: fitting.max(proven / 3).max(self.least()), proven, rises: 0, trust })
+    }
+
+    fn speed_up(&self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
+        let trust = (pace.trust + 2 * outcome.length).min(TRUST_MAX);
+        if 2 * outcome.sent < pace.rate {
+            return if now < self.since + LIFE { State::Paced(Pace { trust, ..pace }) } else { FREE };
+        }
+        let proven = pace.proven.max(outcome.arrived);
+        let rate = (pace.rate + pace.rate * RISES[pace.rises] / 16).max((pace.rate + proven) / 2);
+        // The periods of a low pace are long, and it must not creep for longer than a high one.
+        let rises = (pace.rises + (outcome.length / PERIOD).max(1) as usize).min(RISES.len() - 1);
+        State::Paced(Pace { rate, proven, rises, trust })
+    }
+
+    fn least(&self) -> u64 {
+        PACKETS_MIN * self.packet
+    }
+}
