@@ -3,6 +3,7 @@
 import faulthandler
 import gc
 import os
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -34,6 +35,7 @@ def pytest_addoption(parser):
 def pytest_configure(config):
     # During a test, pytest sends stderr to a file that a sudden exit would take along.
     config.real_stderr = os.dup(2)
+    config.addinivalue_line("markers", "computes: the test runs the simulator, and waits for nothing")
 
 
 def pytest_collection_finish():
@@ -43,19 +45,26 @@ def pytest_collection_finish():
 
 
 @pytest.fixture(autouse=True)
-def end_a_hang(pytestconfig):
+def end_a_hang(pytestconfig, request):
     """Ends the run with all stacks. That needs no GIL, which a deadlock may hold.
 
     A test whose length an option sets calls the result whenever it has made progress.
+    For a test that only computes, the limit is processor time, since a busy machine is no sign of a hang.
     """
 
     def begin():
-        faulthandler.dump_traceback_later(4 * LONG, exit=True, file=pytestconfig.real_stderr)
+        if request.node.get_closest_marker("computes"):
+            faulthandler.register(signal.SIGPROF, file=pytestconfig.real_stderr, chain=True)
+            signal.setitimer(signal.ITIMER_PROF, 4 * LONG)
+        else:
+            faulthandler.dump_traceback_later(4 * LONG, exit=True, file=pytestconfig.real_stderr)
 
     begin()
     yield begin
     gc.collect()
     faulthandler.cancel_dump_traceback_later()
+    signal.setitimer(signal.ITIMER_PROF, 0)
+    faulthandler.unregister(signal.SIGPROF)
 
 
 @pytest.fixture

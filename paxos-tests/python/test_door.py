@@ -355,6 +355,7 @@ def test_a_rejection_has_the_class_of_its_own_release():
             Fixture(shop()).service.buy()
 
 
+@pytest.mark.computes
 def test_the_kit_lets_commands_pass_the_door(monkeypatch):
     def release(most, versions):
         class Cart(BaseModel):

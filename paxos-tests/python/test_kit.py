@@ -8,6 +8,7 @@ import pytest
 from paxos.testing import Counterexample, simulate
 from test_services import Locks
 
+pytestmark = pytest.mark.computes
 ONE = range(1, 2)
 
 

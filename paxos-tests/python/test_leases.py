@@ -49,6 +49,7 @@ def test_a_lease_ends_unless_it_is_renewed():
     ]
 
 
+@pytest.mark.computes
 def test_no_job_is_lost_in_the_simulator():
     def command(random):
         queue, lease, id = random.choice("ab"), random.choice("xy"), random.randrange(9)
