@@ -49,7 +49,7 @@ no_strangers() {
 wheel() {
     python3 -m venv "$work/build"
     "$work/build/bin/pip" install -q 'maturin>=1.9.4,<2'
-    (cd "$work/paxos/src/capi" && "$work/build/bin/maturin" build --quiet --profile dev --sdist --out "$work/dist")
+    (cd "$work/paxos/src/capi" && "$work/build/bin/maturin" build --quiet --sdist --out "$work/dist")
     local wheels=("$work"/dist/*-cp39-abi3-manylinux*.whl) name
     python3 -m zipfile -l "${wheels[0]}" >"$work/contents"
     for name in _native.pyi py.typed LICENSE-MIT LICENSE-APACHE; do
