@@ -27,6 +27,8 @@ const FLOOD_PACKETS: u64 = 512;
 const SUSPECT_PERCENT: u64 = 20;
 const SUSPECT_TIME: Nanos = 1_200 * MS;
 const RETRY: Nanos = 8 * SECOND;
+/// Random loss seldom takes this percentage, so the trial begins after the second period.
+const HEAVY_PERCENT: u64 = 60;
 /// A pace that loses more than this percentage is too high.
 const EXCESS_PERCENT: u64 = 8;
 /// A pace that has proved right is kept for so long while the loss goes on, since other traffic may cause that.
@@ -81,7 +83,8 @@ struct Pace {
     proven: u64,
     /// The next place in [`RISES`].
     rises: usize,
-    /// For how long it may still lose too much.
+    /// It may lose this percentage in the present period, and more than that for this time.
+    tolerance: u64,
     trust: Nanos,
 }
 
@@ -154,7 +157,7 @@ impl Policer {
         let outcome = Outcome { length, sent, new, arrived };
         self.state = match self.state {
             State::Free { suspect_since, flood } => self.watch(now, outcome, suspect_since, flood),
-            State::Paced(pace) if outcome.loses(EXCESS_PERCENT) => self.slow_down(now, outcome, pace),
+            State::Paced(pace) if outcome.loses(pace.tolerance) => self.slow_down(now, outcome, pace),
             State::Paced(pace) => self.speed_up(now, outcome, pace),
         };
     }
@@ -174,21 +177,27 @@ impl Policer {
         let (suspect_since, is_flood) = (suspect_since.unwrap_or(now), outcome.loses(FLOOD_PERCENT));
         if let Some(before) = flood.filter(|_| is_flood) {
             // The first period counts packets whose loss has not shown yet, and the second may be all repeats.
-            return self.begin(now, outcome.arrived.max(before / 4), TRUST_MAX);
+            return State::Paced(Pace {
+                trust: TRUST_MAX,
+                ..self.begin(now, outcome.arrived.max(before / 4))
+            });
         }
-        if now >= self.next_trial.max(suspect_since + SUSPECT_TIME) {
+        let wait = if outcome.loses(HEAVY_PERCENT) { PERIOD } else { SUSPECT_TIME };
+        if now >= self.next_trial.max(suspect_since + wait) {
             self.next_trial = now + RETRY;
-            return self.begin(now, outcome.arrived / 8 * 7, 0);
+            // The policer has no burst left for the trial, so a third of the loss may remain.
+            let tolerance = (100 * (outcome.sent - outcome.new) / outcome.sent / 3).max(EXCESS_PERCENT);
+            return State::Paced(Pace { tolerance, ..self.begin(now, outcome.arrived / 8 * 7) });
         }
         State::Free { suspect_since: Some(suspect_since), flood: is_flood.then_some(outcome.arrived) }
     }
 
-    fn begin(&mut self, now: Nanos, arrived: u64, trust: Nanos) -> State {
+    fn begin(&mut self, now: Nanos, arrived: u64) -> Pace {
         self.since = now;
         let rate = (arrived / 8 * 7).max(self.least());
         // Far below the least pace the path has stalled, which tells no rate to creep up to.
         let rises = if arrived < self.least() / 2 { RISES.len() - 1 } else { 0 };
-        State::Paced(Pace { rate, proven: arrived, rises, trust })
+        Pace { rate, proven: arrived, rises, tolerance: EXCESS_PERCENT, trust: 0 }
     }
 
     fn slow_down(&mut self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
@@ -196,19 +205,26 @@ impl Policer {
         let Some(trust) = pace.trust.checked_sub(outcome.length) else { return FREE };
         let fitting = pace.rate / 8 * 7 * (outcome.arrived * 256 / outcome.sent) / 256;
         let proven = pace.proven - pace.proven / if outcome.loses(FLOOD_PERCENT) { 2 } else { 8 };
-        State::Paced(Pace { rate: fitting.max(proven / 3).max(self.least()), proven, rises: 0, trust })
+        State::Paced(Pace {
+            rate: fitting.max(proven / 3).max(self.least()),
+            proven,
+            rises: 0,
+            tolerance: EXCESS_PERCENT,
+            trust,
+        })
     }
 
     fn speed_up(&self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
         let trust = (pace.trust + 2 * outcome.length).min(TRUST_MAX);
+        let pace = Pace { trust, tolerance: EXCESS_PERCENT, ..pace };
         if 2 * outcome.sent < pace.rate {
-            return if now < self.since + LIFE { State::Paced(Pace { trust, ..pace }) } else { FREE };
+            return if now < self.since + LIFE { State::Paced(pace) } else { FREE };
         }
         let proven = pace.proven.max(outcome.arrived);
         let rate = (pace.rate + pace.rate * RISES[pace.rises] / 16).max((pace.rate + proven) / 2);
         // The periods of a low pace are long, and it must not creep for longer than a high one.
         let rises = (pace.rises + (outcome.length / PERIOD).max(1) as usize).min(RISES.len() - 1);
-        State::Paced(Pace { rate, proven, rises, trust })
+        State::Paced(Pace { rate, proven, rises, ..pace })
     }
 
     fn least(&self) -> u64 {
