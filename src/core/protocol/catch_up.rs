@@ -55,6 +55,8 @@ pub struct CatchUpTimer {
     flows: bool,
     /// The highest instance that was repaired since the last request.
     highest: u64,
+    /// An answer has had a hole, so until then silence is more likely a loss than a queue.
+    lossy_until: Nanos,
     /// Where the last request ended, if it was only a probe.
     probed: Option<u64>,
     waiting: Option<Waiting>,
@@ -76,13 +78,18 @@ struct Waiting {
     silent: bool,
     /// The request may still wait for the disk of its sender.
     may_be_held: bool,
-    doublings: u32,
+    /// How many requests in a row have brought nothing.
+    silences: u32,
 }
 
 /// A gap of this many instances is worth telling a person.
 const LONG: u64 = 4096;
 /// How long the process waits for an answer, or more of one, at random.
 const ANSWER: core::ops::Range<Nanos> = 4 * MS..6 * MS;
+/// Where half of all packets are lost, three of four short requests bring nothing. A wait that doubled each time
+/// would be long on average, so on a lossy path it begins to double only after so many.
+const LOSSY_SILENCES: u32 = 8;
+const LOSSY_LIFE: Nanos = 5_000 * MS;
 /// If nothing but copies came for this long, the process asks again all the same.
 const COPIES: Nanos = 1_000 * MS;
 /// After so many requests without any answer, the answers may all be waiting in one queue.
@@ -111,6 +118,7 @@ impl CatchUpTimer {
             local_until: None,
             flows: false,
             highest: 0,
+            lossy_until: 0,
             probed: None,
             waiting: None,
             announced: false,
@@ -339,21 +347,23 @@ impl CatchUpTimer {
             return None;
         }
         let network = if self.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
-        self.path = network + self.patience.extra(now, frontier) + self.request_size.backoff;
+        let (is_lossy, extra) = (self.is_lossy(now, out), self.patience.extra(now, frontier));
+        // On a lossy path, a copy is mostly the repair that another process has asked for.
+        self.path = network + if is_lossy { 0 } else { extra } + self.request_size.backoff;
         let (flows, has_link) = (core::mem::take(&mut self.flows), !out.host().is_loopback);
         if flows {
             // Recent round trips include the queue of the answers, which would then justify itself.
             self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
         }
         let Some(waiting) = &mut self.waiting else {
-            self.wait(now, frontier, None, 0);
+            self.wait(now, frontier, None, 0, 0);
             return None;
         };
         let answered = waiting.asked.is_some_and(|asked| frontier >= asked);
         if !answered || known - frontier <= 16 {
             if answered || (waiting.asked.is_none() && frontier > waiting.frontier) {
                 // The log flows. What is missing now is another gap, or none.
-                self.wait(now, frontier, None, 0);
+                self.wait(now, frontier, None, 0, 0);
                 return None;
             }
             // Proposals that a relay has delayed also close the gap, and need no second request either.
@@ -362,9 +372,10 @@ impl CatchUpTimer {
                 waiting.moved = now;
             }
             if (flows || has_moved && out.host().is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
-                (waiting.frontier, waiting.silent, waiting.doublings) = (frontier, false, 0);
+                (waiting.frontier, waiting.silent, waiting.silences) = (frontier, false, 0);
                 let is_unbroken = frontier == self.highest + 1;
-                let outstanding = waiting.asked.filter(|_| is_unbroken).map_or(0, |asked| asked - frontier);
+                let outstanding =
+                    waiting.asked.filter(|_| is_unbroken && !is_lossy).map_or(0, |asked| asked - frontier);
                 let pause = if has_link { self.request_size.pause(outstanding) } else { 0 };
                 waiting.until = now + self.path + pause + self.random.between(ANSWER.start, ANSWER.end);
             }
@@ -374,7 +385,8 @@ impl CatchUpTimer {
         }
         let overdue = waiting.asked.filter(|_| !answered);
         let in_vain = waiting.silent && frontier == waiting.frontier;
-        let doublings = if in_vain { waiting.doublings + 1 } else { 0 };
+        let silences = if in_vain { waiting.silences + 1 } else { 0 };
+        let doublings = silences.saturating_sub(if is_lossy { LOSSY_SILENCES } else { 0 });
         if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
             out.notice(Notice::CatchingUp { from: frontier, until: known });
         }
@@ -390,18 +402,27 @@ impl CatchUpTimer {
         let until = known.min(frontier + size).min(self.local_until.unwrap_or(u64::MAX));
         // Over a long or narrow path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
-        let is_lost = core::mem::take(&mut self.highest) > frontier || self.probed == Some(frontier);
+        let has_hole = core::mem::take(&mut self.highest) > frontier;
+        if has_hole {
+            self.lossy_until = now + LOSSY_LIFE;
+        }
+        let is_lost = has_hole || self.probed == Some(frontier);
         let may_queue = has_link && (now < self.narrow_until() || doublings >= SILENCES && until < known);
         let late = overdue.filter(|_| (self.path > 0 || may_queue) && !is_lost);
         self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
         if let Some(asked) = overdue {
             self.patience.repeat(frontier..asked);
         }
-        self.wait(now, frontier, late.or(Some(until)), doublings);
+        self.wait(now, frontier, late.or(Some(until)), silences, doublings);
         self.probed.or(Some(until))
     }
 
-    fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, doublings: u32) {
+    /// A crowd or a narrow link may leave holes too, and then more requests would only add to the queue.
+    fn is_lossy(&self, now: Nanos, out: &Outbox) -> bool {
+        now < self.lossy_until && now >= self.narrow_until() && out.guest().is_crowded != Some(true)
+    }
+
+    fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, silences: u32, doublings: u32) {
         let until = match asked {
             None => now + self.path / 4 + self.random.between(500 * US, 2 * MS),
             Some(_) => now + self.path + (self.random.between(ANSWER.start, ANSWER.end) << doublings.min(6)),
@@ -413,7 +434,7 @@ impl CatchUpTimer {
             asked,
             silent: true,
             may_be_held: asked.is_some(),
-            doublings,
+            silences,
         });
     }
 }
@@ -480,6 +501,24 @@ mod tests {
             let next = waits(&mut catch_up, now, 5, 9, &mut out);
             assert!(next - now > last, "each wait is longer");
             (last, now) = (next - now, next);
+        }
+    }
+
+    #[test]
+    fn after_an_answer_with_a_hole_the_wait_doubles_later_unless_the_link_is_narrow() {
+        for (is_narrow, prompt_requests) in [(false, LOSSY_SILENCES as usize + 1), (true, 1)] {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            catch_up.request_size.narrow_until = if is_narrow { Nanos::MAX } else { 0 };
+            let first = waits(&mut catch_up, 0, 5, 9, &mut out);
+            assert_eq!(catch_up.step(first, 5, 9, &mut out), Some(9));
+            (catch_up.flows, catch_up.highest) = (true, 7);
+            waits(&mut catch_up, first + MS, 5, 9, &mut out);
+            let pauses = (0..20).map(|_| {
+                let now = deadline(&catch_up);
+                assert!(catch_up.step(now, 5, 9, &mut out).is_some());
+                deadline(&catch_up) - now
+            });
+            assert_eq!(pauses.take_while(|pause| *pause <= ANSWER.end).count(), prompt_requests);
         }
     }
 
