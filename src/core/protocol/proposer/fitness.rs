@@ -47,7 +47,8 @@ impl Proposer {
         }
         let alone = !self.hears_majority(now, suspect) && now >= suspect;
         // Behind a full queue, a loss and its repeat each take a long round trip.
-        let queued = if self.leads() { (2 * self.leader.sender.rto.round_trip()).min(suspect) } else { 0 };
+        let round_trip = self.leader.sender.rto.round_trip().max(self.leader.sender.path.flight_time());
+        let queued = if self.leads() { round_trip.saturating_mul(2).min(suspect) } else { 0 };
         let stuck = now >= self.fitness.progress.max(self.disk_patience.excused_at) + patience + queued;
         if self.hears_majority(now, suspect) {
             self.fitness.first_contact = FirstContact::Settled;

@@ -257,6 +257,11 @@ impl Controller {
             .min(self.limit().saturating_mul(time) / self.round_trip.max(1))
     }
 
+    /// How long the bytes in flight take to arrive, at the recent rate.
+    pub fn flight_time(&self) -> Nanos {
+        (self.sent - self.confirmed).saturating_mul(SECOND).checked_div(self.recent.rate).unwrap_or(0)
+    }
+
     /// A shorter timeout would only lengthen a queue, or come before the paced packets that reveal a loss.
     #[inline]
     pub fn patience(&self) -> Nanos {
