@@ -55,7 +55,7 @@ pub struct CatchUpTimer {
     flows: bool,
     /// The highest instance that was repaired since the last request.
     highest: u64,
-    /// An answer has had a hole, so until then silence is more likely a loss than a queue.
+    /// The path counts as lossy until then, because an answer has had a hole.
     lossy_until: Nanos,
     /// Where the last request ended, if it was only a probe.
     probed: Option<u64>,

@@ -570,7 +570,7 @@ impl Process for Client {
 
     fn turn(&mut self, now: Nanos, out: &mut Outbox) {
         self.attendance.turn(0, out);
-        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.path.patience() };
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.path.answer_delay() };
         self.sender.rto.set_path(out.host().round_trips.through_leader().max(queued));
         if self.ended || self.sends_at_once() {
             self.flush();

@@ -17,7 +17,7 @@ impl Proposer {
         self.leader
             .sender
             .rto
-            .set_path(out.host().round_trips.quorum.max(self.leader.sender.path.patience()));
+            .set_path(out.host().round_trips.quorum.max(self.leader.sender.path.answer_delay()));
         if !self.may_have_lost() {
             return;
         }

@@ -11,7 +11,7 @@
 //!
 //! Loss counts only while a queue stands, because the engine must work when half of all packets are lost at
 //! random. Jitter looks like a short queue, so [`Losses`] then judges by how the losses come. A [`Policer`] has
-//! no queue, and shows by a higher pace that delivers no more. On a fast network none of this acts.
+//! no queue, so the sender tests whether a lower pace ends the loss. On a fast network none of this acts.
 //!
 //! RFC 8085 §3.1 asks that every timeout slow the sender. This controller departs from that for the same reason.
 //!
@@ -262,9 +262,10 @@ impl Controller {
         (self.sent - self.confirmed).saturating_mul(SECOND).checked_div(self.recent.rate).unwrap_or(0)
     }
 
-    /// A shorter timeout would only lengthen a queue, or come before the paced packets that reveal a loss.
+    /// How long an answer takes behind a queue or a policer, and otherwise 0. A shorter timeout would lengthen the
+    /// queue, or fire before the paced packets can reveal a loss.
     #[inline]
-    pub fn patience(&self) -> Nanos {
+    pub fn answer_delay(&self) -> Nanos {
         let revealed = self.policer.time_for(self.floor()).min(ROUND_TRIP_MAX);
         if revealed > 0 || self.has_queue() { self.round_trip() + revealed } else { 0 }
     }

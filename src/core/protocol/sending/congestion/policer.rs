@@ -31,7 +31,7 @@ const RETRY: Nanos = 8 * SECOND;
 const HEAVY_PERCENT: u64 = 60;
 /// A pace that loses more than this percentage is too high.
 const EXCESS_PERCENT: u64 = 8;
-/// A pace that has proved right is kept for so long while the loss goes on, since other traffic may cause that.
+/// Other traffic may cause a loss, so a pace that has proved right outlasts one for this time.
 const TRUST_MAX: Nanos = 3 * SECOND;
 /// A pace that the sender does not need is kept for so long.
 const LIFE: Nanos = 20 * SECOND;
@@ -66,7 +66,7 @@ impl Outcome {
 
 #[derive(Clone, Copy)]
 enum State {
-    /// The periods have lost much since then. If the last one was a `flood`, this rate of it has arrived.
+    /// Every period from `suspect_since` on has lost much. If the last one was a flood, `flood` is the rate that arrived.
     Free {
         suspect_since: Option<Nanos>,
         flood: Option<u64>,
@@ -83,8 +83,9 @@ struct Pace {
     proven: u64,
     /// The next place in [`RISES`].
     rises: usize,
-    /// It may lose this percentage in the present period, and more than that for this time.
+    /// The percentage that the present period may lose.
     tolerance: u64,
+    /// How long the sender stays paced while it loses more than that.
     trust: Nanos,
 }
 
@@ -195,7 +196,7 @@ impl Policer {
     fn begin(&mut self, now: Nanos, arrived: u64) -> Pace {
         self.since = now;
         let rate = (arrived / 8 * 7).max(self.least());
-        // Far below the least pace the path has stalled, which tells no rate to creep up to.
+        // A rate far below the least pace means a stall and not a policer's limit, so the pace rises quickly.
         let rises = if arrived < self.least() / 2 { RISES.len() - 1 } else { 0 };
         Pace { rate, proven: arrived, rises, tolerance: EXCESS_PERCENT, trust: 0 }
     }
