@@ -205,9 +205,15 @@ impl Policer {
         self.since = now;
         let Some(trust) = pace.trust.checked_sub(outcome.length) else { return FREE };
         let fitting = pace.rate / 8 * 7 * (outcome.arrived * 256 / outcome.sent) / 256;
-        let proven = pace.proven - pace.proven / if outcome.loses(FLOOD_PERCENT) { 2 } else { 8 };
+        // Light loss may be random and last, so it must not wear down what the path has carried.
+        let (proven, lowest) = if outcome.loses(SUSPECT_PERCENT) {
+            let proven = pace.proven - pace.proven / if outcome.loses(FLOOD_PERCENT) { 2 } else { 8 };
+            (proven, proven / 3)
+        } else {
+            (pace.proven, (pace.proven / 4 * 3).min(pace.rate))
+        };
         State::Paced(Pace {
-            rate: fitting.max(proven / 3).max(self.least()),
+            rate: fitting.max(lowest).max(self.least()),
             proven,
             rises: 0,
             tolerance: EXCESS_PERCENT,

@@ -165,6 +165,13 @@ fn a_policer_is_filled_and_not_flooded_however_much_it_drops_at_first() {
 }
 
 #[test]
+fn light_random_loss_behind_a_policer_does_not_wear_the_pace_down() {
+    let (mut passes, mut random) = (policer(MS, Nanos::MAX), Random::new(1));
+    let (_, arrived) = offer(|now| passes(now) && random.between(0, 100) >= 10);
+    assert!(arrived >= 4_000, "{arrived} of 7,200");
+}
+
+#[test]
 fn the_pace_soon_leaves_a_policer_behind_that_has_gone() {
     let (_, arrived) = offer(policer(2 * MS, 2 * SECOND));
     assert!(arrived >= 55_000, "{arrived} of 80,000");
