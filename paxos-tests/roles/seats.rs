@@ -228,6 +228,18 @@ fn without_a_member_list_an_outdated_copy_at_another_address_still_ends() {
 }
 
 #[test]
+fn a_clone_ends_if_its_original_has_lost_its_disk_before_a_change_of_members() {
+    run(&format!(
+        "{} {QUICK} {THREE} {HANDS_LEAD} crash acceptor 3; the other host of node 3 is a clone; \
+         revive acceptor 3 with an empty disk; {SERVES}; expect acceptors whole within 9s; {} crash acceptor 3; \
+         the other host of node 3 starts; expect the other host of node 3 ended within 2s; revive acceptor 3; \
+         crash acceptor 2; client 38 submits 5 values; expect clients done within 5s",
+        NETWORKS[1],
+        add(4, 4)
+    ));
+}
+
+#[test]
 fn a_clone_relays_no_proposals() {
     for id in [1, 2] {
         run(&format!(

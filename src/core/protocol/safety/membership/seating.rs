@@ -76,8 +76,8 @@ impl Membership {
         } else if node.since != own.since {
             SeatClaim::Stranger
         } else {
-            // If the node has moved since this disk was written, the disk may be a copy that stayed behind.
-            host.filter(|_| node.moved > own.version)
+            // If the node has moved or has had another disk since this one was written, this one may be a copy.
+            host.filter(|_| node.moved > own.version || node.life > self.life)
                 .map_or(SeatClaim::Holder, |host| host.claim_to_hold(node))
         }
     }
