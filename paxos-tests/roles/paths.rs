@@ -60,6 +60,18 @@ fn a_policer_is_filled_and_drops_little() {
 }
 
 #[test]
+fn a_policer_that_drops_most_copies_of_each_proposal_is_not_flooded() {
+    for (packet, learners, rate) in [(1472, 5, 5), (9000, 4, 8)] {
+        run(&format!(
+            "there is no multicast; packets of {packet} bytes; suspicion after 400ms; 3 durable acceptors; \
+             2 proposers; {learners} learners; expect proposer 1 leads within 9s; pass 1s; begin counting; \
+             links carry {rate} Mbit/s behind a policer; {}; pass 5s; expect at most 0 campaigns",
+            import(15, 2000)
+        ));
+    }
+}
+
+#[test]
 fn the_copies_of_a_first_flight_cause_no_election_on_a_narrow_link() {
     for (acceptors, kib) in [(3, 64), (5, 64), (3, 1500), (5, 1500)] {
         run(&format!(

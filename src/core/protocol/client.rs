@@ -587,6 +587,9 @@ impl Process for Client {
             self.timer_set &= self.sent_until > self.decided_until; // the next entry gets the whole timeout
 
             self.ask_for_digest(now, out);
+            if self.sender.path.is_review_due(now) {
+                self.review_path(now);
+            }
             self.send_missed(now, out);
             self.send_new(now, out);
         }

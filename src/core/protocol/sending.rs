@@ -37,11 +37,11 @@ impl Sender {
     /// Returns whether it has left before.
     #[inline]
     pub fn sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
-        let earlier = self.sendings.mark(item, now, sequence);
+        let is_repeat = self.sendings.mark(item, now, sequence);
         if let Some(length) = length {
-            self.path.sent(now, sequence, length, earlier);
+            self.path.sent(now, sequence, length, is_repeat);
         }
-        earlier.is_some()
+        is_repeat
     }
 
     /// An answer names this item as the newest. Returns whether that has measured a round trip. It has not if
@@ -83,6 +83,12 @@ impl Sender {
         if sending.times == 1 || sending.sequence >= heard_until {
             self.path.note_reordering(now);
         }
+    }
+
+    /// Whether an item should have arrived by now.
+    pub fn is_overdue(&self, now: Nanos, item: u64) -> bool {
+        let sending = self.sending(item);
+        sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
     }
 
     /// The item has not arrived, or its answer is overdue.

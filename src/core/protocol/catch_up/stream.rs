@@ -141,6 +141,12 @@ impl Stream {
         let (mut request, mut cut_at) = (Missing::new(), None);
         let instances =
             missing.iter().flat_map(|range| (range.first..range.until).map(|at| (at, at == range.first)));
+        let length = (bounds.packets_each * self.packet) as usize;
+        if self.sender.path.is_review_due(now) {
+            let lost = instances.clone().map(|(instance, _)| self.sender.sending(instance));
+            let lost = lost.filter(|sending| sending.times > 0 && sending.is_overtaken(self.heard_until));
+            self.sender.path.review(now, lost.count() * length);
+        }
         for (instance, is_first) in instances {
             let sending = self.sender.sending(instance);
             if sending.times > 0 {
@@ -163,13 +169,8 @@ impl Stream {
                 Some(last) => last.until += 1,
                 None => request.push(Range::new(instance, instance + 1)).expect("the request is not full"),
             }
-            self.waste += u64::from(self.sender.sendings.mark(instance, now, self.sequence).is_some());
-            self.sender.path.sent(
-                now,
-                self.sequence,
-                (bounds.packets_each * self.packet) as usize,
-                is_cut.then_some(sending.at),
-            );
+            self.waste += u64::from(self.sender.sendings.mark(instance, now, self.sequence));
+            self.sender.path.sent(now, self.sequence, length, is_cut);
             (self.sequence, self.asked_until) = (self.sequence + 1, self.asked_until.max(instance + 1));
         }
         if !request.is_empty() {

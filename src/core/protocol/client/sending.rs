@@ -23,6 +23,16 @@ impl Client {
             .sum()
     }
 
+    /// Tells the controller how much the leader still lacks, although it should have arrived by now.
+    #[cold]
+    pub(super) fn review_path(&mut self, now: Nanos) {
+        let overdue = (self.decided_until..self.sent_until)
+            .filter(|number| !self.ack.has(*number) && self.sender.is_overdue(now, *number))
+            .map(|number| FRONT + self.slots[self.slot(number)].length)
+            .sum();
+        self.sender.path.review(now, overdue);
+    }
+
     /// Sends an entry straight to the leader, unless that path is in doubt.
     fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
         // Behind a policer the timeouts were no sign of a blocked path, and a detour would add copies.

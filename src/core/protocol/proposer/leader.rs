@@ -22,9 +22,7 @@ use super::stragglers::Stragglers;
 use super::{FLOW, HeardAcceptor, IDLE, Nanos, PACE, Proposer, RETRANSMIT, Setup};
 use crate::limits::{ACCEPTORS_MAX, COPIES_FEW, FIRST_WINDOW, MS, NAGLE_INSTANCES};
 use core::net::SocketAddr;
-use wire::{
-    Ack, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, PACKET_MAX, Packet, Phase2a, Role, flags, level,
-};
+use wire::{Ack, Ballot, Body, CHECKPOINT, DIGESTED, MIGRATION, PACKET_MAX, Packet, Role, flags, level};
 
 /// When the leader tells the watermark again while nothing else carries it.
 const IDLE_DELAYS: [Nanos; 3] = [MS, 10 * MS, 100 * MS];
@@ -258,6 +256,9 @@ impl Proposer {
             self.leader.sender.path.forget_flight();
         }
         self.leader.sender.path.set_copies(out.host().copies);
+        if self.leader.sender.path.is_review_due(now) {
+            self.review_path(now);
+        }
         self.review_stragglers(now, out);
         self.send_missed(now, out);
         self.send_new(now, out);
@@ -377,7 +378,7 @@ impl Proposer {
         let has_more = has_more && self.proposals.sessions().level >= level::BURSTS;
         let flags = flags | if has_more { flags::WAITING } else { 0 };
         if again {
-            self.repeat_2a(now, self.proposals.proposed_batch(instance), out);
+            self.repeat_2a(now, instance, out);
         } else if self.proposals.window().long_batch(instance).is_some() {
             let (body, batch) = self.proposals.proposed_batch(instance);
             out.send_first_fragments(to, flags, &body, batch);
@@ -393,12 +394,16 @@ impl Proposer {
     }
 
     /// Sends a copy, because a turn may repeat a proposal more than once.
-    fn repeat_2a(&self, now: Nanos, (body, batch): (Phase2a, &[u8]), out: &mut Outbox) {
+    fn repeat_2a(&self, now: Nanos, instance: u64, out: &mut Outbox) {
+        let (body, batch) = self.proposals.proposed_batch(instance);
         if self.repeats_to_all(out) {
             return out.send_spanning(To::Group(Role::Acceptor), 0, &body, batch);
         }
         // The timeout may only mean that the link is full. Learners ask for what they miss.
-        let acceptors = (0..self.acceptors.set.len()).filter_map(|at| self.acceptors.get(at));
+        // A policer passes the first copies, so those must not go to acceptors that have voted.
+        let (tally, ballot) = (&self.proposals.window().tally, self.proposals.ballot());
+        let lacking = (0..self.acceptors.set.len()).filter(|at| !tally.has_vote(*at, ballot, instance));
+        let acceptors = lacking.filter_map(|at| self.acceptors.get(at));
         for acceptor in acceptors.filter(|heard| now < heard.at + self.setup.suspect) {
             // If repeats reached a spared acceptor, no stall would ever show that it is needed.
             if !out.spared().contains(&acceptor.address) {

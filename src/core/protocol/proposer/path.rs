@@ -97,6 +97,16 @@ impl Proposer {
         }
     }
 
+    /// Tells the controller how much still lacks a majority, although it should have one by now.
+    #[cold]
+    pub(super) fn review_path(&mut self, now: Nanos) {
+        let overdue = (self.frontier()..self.leader.sent_until)
+            .filter(|instance| self.leader.sender.is_overdue(now, *instance) && !self.has_majority(*instance))
+            .map(|instance| self.packet_length(instance))
+            .sum();
+        self.leader.sender.path.review(now, overdue);
+    }
+
     /// An acceptor whose vote waits for its disk has read the proposals below this instance.
     pub(super) fn confirm_reading(&mut self, now: Nanos, id: u16, read_until: u64) {
         let sending = self.leader.sender.sending(read_until.saturating_sub(1));

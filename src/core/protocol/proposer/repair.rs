@@ -232,11 +232,13 @@ impl Proposer {
         let stored_until = if keeps { 0 } else { self.stored_until(now, packet) };
         // A repair for a whole crowd pays only with multicast, and not for what a newcomer lacks.
         let is_crowded = self.guests.is_crowded();
+        // Behind a policer, its unicast copies would take the place of proposals.
+        let are_copies_scarce = out.host().is_unicast && self.leader.sender.path.is_policed();
         let shares = asker.0 == Role::Learner
             && !self.leader.flow.has_left(asker)
             && match is_crowded {
                 true => !out.host().is_unicast && body.have_until.get() > 0,
-                false => !self.guests.is_passive(packet.sender),
+                false => !self.guests.is_passive(packet.sender) && !are_copies_scarce,
             };
         // A learner that gets instance 0 begins there. If this process went on from a checkpoint, the
         // acceptors may have trimmed what it skipped, so they must tell where the log begins.

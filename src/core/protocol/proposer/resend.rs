@@ -68,7 +68,7 @@ impl Proposer {
             && (first.times != 1 || heard.iter().any(|until| first.is_overtaken(*until)))
     }
 
-    fn has_majority(&self, instance: u64) -> bool {
+    pub(super) fn has_majority(&self, instance: u64) -> bool {
         let votes = self.proposals.window().tally.count(self.proposals.ballot(), instance);
         votes >= self.acceptors.set.majority()
     }

@@ -264,6 +264,10 @@ impl VoteTally {
         self.votes.iter().filter(|votes| votes.range_at(ballot, instance).is_some()).count()
     }
 
+    pub fn has_vote(&self, acceptor: usize, ballot: Ballot, instance: u64) -> bool {
+        self.votes[acceptor].range_at(ballot, instance).is_some()
+    }
+
     /// The instances of `of` that an acceptor has not voted for in this ballot, ascending. Empty if
     /// its latest vote is of another ballot.
     pub fn left_out(&self, acceptor: usize, ballot: Ballot, of: Range) -> heapless::Vec<Range, GAPS_MAX> {

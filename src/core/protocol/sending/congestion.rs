@@ -167,7 +167,7 @@ impl Controller {
             drain: None,
             ceiling: None,
             is_one_of_many: false,
-            policer: Policer::new(packet as u64),
+            policer: Policer::new(packet.min(ETHERNET_PACKET) as u64),
             paced_until: 0,
             extras: TokenBucket::default(),
         }
@@ -313,19 +313,15 @@ impl Controller {
         has_room && !is_early
     }
 
-    /// A packet leaves. It may repeat one that has left at an `earlier` time.
+    /// A packet leaves. It is new, or repeats an earlier one.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, earlier: Option<Nanos>) {
-        let is_repeat = earlier.is_some();
+    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
         let is_light = is_repeat && self.has_many_copies();
         let whole = length as u64;
         let length = if is_light { whole * self.unit / self.packet } else { whole };
         self.sent += length;
         self.losses.count(u64::from(!is_repeat), u64::from(is_repeat));
-        // A probe may repeat a packet that has arrived, so it tells nothing about the loss.
-        if earlier.is_none_or(|earlier| earlier <= self.confirmed_at) {
-            self.policer.count_sent(now, whole, earlier, self.round_trip());
-        }
+        self.policer.count_sent(whole, is_repeat);
         if self.unconfirmed.len() == self.unconfirmed.capacity() {
             self.unconfirmed.pop_back(); // The next record counts its bytes.
         }
@@ -342,6 +338,17 @@ impl Controller {
             let longest = self.round_trip() * self.packet.div_ceil(self.floor());
             self.paced_until = until.min(now + BURST + longest.min(ROUND_TRIP_MAX));
         }
+    }
+
+    /// Whether the sender should call [`Controller::review`] before it sends more.
+    #[inline]
+    pub fn is_review_due(&self, now: Nanos) -> bool {
+        self.policer.is_period_over(now, self.round_trip())
+    }
+
+    /// So many of the bytes that were sent should have arrived by now, and have not.
+    pub fn review(&mut self, now: Nanos, overdue: usize) {
+        self.policer.end_period(now, overdue as u64);
     }
 
     /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in

@@ -53,15 +53,14 @@ impl Sendings {
         if sending.item == item { sending } else { Sending { item, at: 0, sequence: 0, times: 0 } }
     }
 
-    /// An item leaves now, in the packet of this sequence number. Returns when it was sent
-    /// before, if it was.
+    /// An item leaves now, in the packet of this sequence number. Returns whether it has left before.
     #[inline]
-    pub fn mark(&mut self, item: u64, at: Nanos, sequence: u64) -> Option<Nanos> {
-        let Sending { at: earlier, times, .. } = self.get(item);
+    pub fn mark(&mut self, item: u64, at: Nanos, sequence: u64) -> bool {
+        let times = self.get(item).times;
         let place = self.at(item);
         self.table[place] = Sending { item, at, sequence, times: times.saturating_add(1) };
         self.top = self.top.max(item + 1);
-        (times > 0).then_some(earlier)
+        times > 0
     }
 
     /// The items from this one on count as never sent.

@@ -42,6 +42,8 @@ const RISES: [u64; 13] = [1, 1, 1, 1, 1, 1, 1, 1, 2, 2, 4, 4, 8];
 #[derive(Clone, Copy, Default)]
 struct Period {
     began: Nanos,
+    /// The bytes that were overdue at that time.
+    overdue: u64,
     bytes: u64,
     repeated_bytes: u64,
     /// The copies that receivers have reported on, and those of them that are lost.
@@ -54,7 +56,9 @@ struct Period {
 struct Outcome {
     length: Nanos,
     sent: u64,
+    /// What has arrived for the first time, at enough receivers.
     new: u64,
+    /// The same, or less if single receivers have reported more loss.
     arrived: u64,
 }
 
@@ -93,13 +97,14 @@ struct Pace {
 pub(super) struct Policer {
     packet: u64,
     period: Period,
-    /// Only the packets from this time on are judged, because earlier losses belong to another pace.
+    /// Only reports on packets from this time on count, because earlier losses belong to another pace.
     since: Nanos,
     state: State,
     next_trial: Nanos,
 }
 
 impl Policer {
+    /// So many bytes count as one `packet` in every bound.
     pub fn new(packet: u64) -> Policer {
         Policer { packet, period: Period::default(), since: 0, state: FREE, next_trial: 0 }
     }
@@ -127,32 +132,44 @@ impl Policer {
         }
     }
 
-    /// A packet leaves. It is new, or replaces one that has left at an `earlier` time and is known to be lost.
     #[inline]
-    pub fn count_sent(&mut self, now: Nanos, length: u64, earlier: Option<Nanos>, round_trip: Nanos) {
+    pub fn count_sent(&mut self, length: u64, is_repeat: bool) {
+        self.period.bytes += length;
+        self.period.repeated_bytes += if is_repeat { length } else { 0 };
+    }
+
+    /// Whether the period has shown enough, or has lasted too long.
+    #[inline]
+    pub fn is_period_over(&self, now: Nanos, round_trip: Nanos) -> bool {
         let packets = if self.rate().is_some() { PACED_PACKETS } else { PERIOD_PACKETS };
         // A flood takes the heartbeats with it, so it must end soon.
         let is_plain =
             self.period.repeated_bytes >= (self.period.bytes / 8 * 7).max(FLOOD_PACKETS * self.packet);
         let least = (if is_plain { PERIOD / 4 } else { PERIOD }).max(PERIOD_ROUND_TRIPS * round_trip);
         let elapsed = now.saturating_sub(self.period.began);
-        if elapsed > PERIOD_MAX {
-            (self.state, self.since) = (FREE, now);
-            self.period = Period { began: now, ..Period::default() };
-        } else if self.period.bytes >= packets * self.packet && elapsed >= least {
-            self.end_period(now);
-        }
-        self.period.bytes += length;
-        self.period.repeated_bytes += if earlier >= Some(self.since) { length } else { 0 };
+        elapsed > PERIOD_MAX || self.period.bytes >= packets * self.packet && elapsed >= least
     }
 
+    /// So many of the bytes that were ever sent are `overdue`. A sender that has fallen behind with its
+    /// repeats would otherwise take every first copy for one that has arrived.
     #[cold]
-    fn end_period(&mut self, now: Nanos) {
-        let Period { began, bytes, repeated_bytes, reported, lost } =
-            core::mem::replace(&mut self.period, Period { began: now, ..Period::default() });
+    pub fn end_period(&mut self, now: Nanos, overdue: u64) {
+        let Period { began, overdue: overdue_before, bytes, repeated_bytes, reported, lost } =
+            core::mem::replace(&mut self.period, Period { began: now, overdue, ..Period::default() });
         let length = now - began;
-        let [sent, new] = [bytes, bytes - repeated_bytes].map(|bytes| bytes.saturating_mul(SECOND) / length);
-        // Only reports show a lost copy that needed no repeat, and only repeats show a lost repeat.
+        if length > PERIOD_MAX {
+            (self.state, self.since) = (FREE, now);
+            return;
+        }
+        // What is overdue may only wait for a disk. Then few probes repeat it.
+        let is_lossy = repeated_bytes > if self.rate().is_some() { 0 } else { bytes / 8 };
+        let first_copies = bytes - repeated_bytes;
+        let arrived_bytes = match is_lossy {
+            true => (first_copies + overdue_before).saturating_sub(overdue).min(bytes),
+            false => first_copies,
+        };
+        let [sent, new] = [bytes, arrived_bytes].map(|bytes| bytes.saturating_mul(SECOND) / length);
+        // Only reports show a lost copy that needed no repeat.
         let arrived =
             if reported < PACED_PACKETS { new } else { (sent - sent * lost / reported).clamp(new / 2, new) };
         let outcome = Outcome { length, sent, new, arrived };
@@ -221,7 +238,8 @@ impl Policer {
         })
     }
 
-    fn speed_up(&self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
+    fn speed_up(&mut self, now: Nanos, outcome: Outcome, pace: Pace) -> State {
+        self.next_trial = now; // A pace has ended the loss, so the next trial need not wait.
         let trust = (pace.trust + 2 * outcome.length).min(TRUST_MAX);
         let pace = Pace { trust, tolerance: EXCESS_PERCENT, ..pace };
         if 2 * outcome.sent < pace.rate {

@@ -55,7 +55,7 @@ fn run(link: Link, has_rival: bool) -> Outcome {
             rival_flight += 1.0;
         } else if !is_rival && controller.is_clear(now, 0, &mut out) {
             sequence += 1;
-            controller.sent(now, sequence, PACKET, None);
+            controller.sent(now, sequence, PACKET, false);
         } else {
             continue;
         }
@@ -137,13 +137,16 @@ fn a_longer_route_is_believed_after_ten_seconds_or_when_the_receivers_change() {
 /// Offers a packet every 100 µs for ten seconds, as far as the pace allows, and repeats each that does not
 /// arrive. Returns how many have left and how many have arrived after the first two seconds.
 fn offer(mut arrives: impl FnMut(Nanos) -> bool) -> (u64, u64) {
-    let (mut policer, mut now, mut earlier) = (Policer::new(PACKET as u64), 0, None);
+    let (mut policer, mut now, mut is_lost) = (Policer::new(PACKET as u64), 0, false);
     let (mut sent, mut arrived) = (0, 0);
     while now < 10 * SECOND {
-        policer.count_sent(now, PACKET as u64, earlier, MS);
-        earlier = (!arrives(now)).then_some(now);
+        if policer.is_period_over(now, MS) {
+            policer.end_period(now, u64::from(is_lost) * PACKET as u64);
+        }
+        policer.count_sent(PACKET as u64, is_lost);
+        is_lost = !arrives(now);
         if now >= 2 * SECOND {
-            (sent, arrived) = (sent + 1, arrived + u64::from(earlier.is_none()));
+            (sent, arrived) = (sent + 1, arrived + u64::from(!is_lost));
         }
         now += policer.time_for(PACKET as u64).max(100 * US);
     }
@@ -207,7 +210,7 @@ fn neither_slow_lone_calls_nor_one_pause_lower_the_limit() {
 fn a_full_window_opens_for_a_run_of_packets_and_not_for_each() {
     let mut out = Outbox::new(LAYOUT, setup(wire::Role::Client, 1, 9).me);
     let mut controller = Controller::new(PACKET, 40 * PACKET, 64);
-    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, None));
+    (0..40).for_each(|sequence| controller.sent(0, sequence, PACKET, false));
     let opens_at = (1..40).find(|until| {
         controller.confirm(10 * MS, *until, false);
         controller.is_clear(10 * MS, 0, &mut out)
