@@ -3,11 +3,13 @@
 Every host sends on a link of its own. Each case prints a row, and a star marks a figure that misses its goal.
 A case is named MBITS-QUEUE-MS, such as 20-short-30. Arguments select cases, and may contain wildcards.
 The cases MBITS-lossy-MS have a queue of 400 kB, lose 2 % at random, and add up to 5 ms each way.
+Two cases measure catch-up instead, on a host whose packets take 80 ms. In 20-cut-80 it has a node, which is
+cut off for 3 s while the leader's link is half full. In 20-learner-80 it starts a learner, and 1 % is lost.
 
 DURATION    seconds of each import (8); the shares and the ratio leave out the first two
 IMPORTER    the importer's host: 1 has the leader (default), 2 a follower, and 4 no node
 TCP         congestion control of the TCP flow in the second run of a case (cubic), or `none` to skip that run
-SETTINGS    lines for the configuration, which replace those of `paxos init`
+SETTINGS    lines for the configuration, which replace those of `paxos init`, such as `buffer 208KiB`
 RESULTS     a directory that keeps the logs and counters of the processes
 """
 
@@ -20,10 +22,11 @@ import socket
 import subprocess
 import sys
 import time
-from dataclasses import dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 from pathlib import Path
 
-from lab import PAXOS, Host, Lab, sh, wait_for
+from lab import PAXOS, Host, Lab, Process, sh, wait_for
 from router import DESTINATION, PROTOCOL, Router, Shape, Traffic
 
 DURATION, WARM_UP = float(os.environ.get("DURATION", 8)), 2
@@ -42,6 +45,9 @@ CASES |= {
     for round_trip in (10, 100)
 }
 CASES["20-policer-0"] = Shape(0, 20 * 125_000, 64_000, is_policed=True)
+NEAR = Shape(0, 20 * 125_000, 400_000)
+FAR = replace(NEAR, delay=0.08)
+GATEWAY = "127.0.0.1:7080"
 # A value consists of five numbered cells, so that a repeat is known however it is cut into packets.
 VALUES = 'BEGIN { for (n = 1; ; n++) printf "#%08d%190s%s", n, "", n % 5 ? " " : "\\n" }'
 CELL = re.compile(rb"#(\d{8})")
@@ -82,10 +88,10 @@ class Outcome:
 
 
 class Client:
-    def __init__(self, host: Host, number: int, conf: Path, stdin: object) -> None:
+    def __init__(self, host: Host, number: int, conf: Path, stdin: object, *options: object) -> None:
         self.acked = conf.with_name(f"acked-{number}")
         self.acked.write_text("0\n")
-        self.process = host.start("client", number, conf, "--acked", self.acked, stdin=stdin)
+        self.process = host.start("client", number, conf, "--acked", self.acked, *options, stdin=stdin)
 
     def decided(self) -> int:
         assert self.process.runs(), "a client has ended"
@@ -107,6 +113,13 @@ class Caller(Client):
             self.longest_wait = max(self.longest_wait, time.monotonic() - self.called_at)
 
 
+@contextlib.contextmanager
+def importing(host: Host, conf: Path, *options: object) -> Iterator[Client]:
+    with subprocess.Popen(["awk", VALUES], stdout=subprocess.PIPE) as source, contextlib.ExitStack() as stack:
+        stack.callback(source.kill)
+        yield Client(host, 100, conf, source.stdout, *options)
+
+
 def configure(lab: Lab, hosts: list[Host]) -> Path:
     init = [PAXOS, "init", "--dir", lab.dir, *(host.v4 for host in hosts)]
     subprocess.run(init, check=True, capture_output=True)
@@ -116,27 +129,31 @@ def configure(lab: Lab, hosts: list[Host]) -> Path:
     return conf
 
 
-def measure(lab: Lab, router: Router, shape: Shape, beside_tcp: bool) -> Outcome:
-    *hosts, outside = lab.hosts
+def start_nodes(lab: Lab, *options: object) -> tuple[Path, list[Process], Caller]:
+    hosts = lab.hosts[:3]
     conf = configure(lab, hosts)
-    nodes = [h.start("node", h.number, conf, "--stats", lab.dir / f"{h.number}.json") for h in hosts]
-
-    def elections() -> int:
-        return sum(node.err.read_text().count("leading in ballot") for node in nodes)
-
+    nodes = [h.start("node", h.number, conf, "--stats", lab.dir / f"{h.number}.json", *options) for h in hosts]
     caller = Caller(hosts[2], 101, conf, subprocess.PIPE)
     nodes[0].logs("leading in ballot")
     caller.call_for(0.1)
     wait_for("the first call is answered", caller.decided)
     caller.call_for(0.7)
+    return conf, nodes, caller
+
+
+def measure(lab: Lab, router: Router, shape: Shape, beside_tcp: bool) -> Outcome:
+    *hosts, outside = lab.hosts
+    conf, nodes, caller = start_nodes(lab)
+
+    def elections() -> int:
+        return sum(node.err.read_text().count("leading in ballot") for node in nodes)
+
     if beside_tcp:
         server = outside.start("--server", "--forceflush", program="iperf3")
         wait_for("iperf3 listens", lambda: "listening" in server.out.read_text())
         flow = hosts[0].start("-c", outside.v4, "-C", TCP, "-t", int(DURATION) + 5, program="iperf3")
     caller.longest_wait, elections_before = 0, elections()
-    with subprocess.Popen(["awk", VALUES], stdout=subprocess.PIPE) as source, contextlib.ExitStack() as stack:
-        stack.callback(source.kill)
-        importer = Client(lab.hosts[IMPORTER - 1], 100, conf, source.stdout)
+    with importing(lab.hosts[IMPORTER - 1], conf) as importer:
         caller.call_for(WARM_UP)
         decided, warm_up, begun = importer.decided(), router.take_traffic(), time.monotonic()
         caller.call_for(DURATION - WARM_UP)
@@ -149,19 +166,69 @@ def measure(lab: Lab, router: Router, shape: Shape, beside_tcp: bool) -> Outcome
     return Outcome(warm_up, traffic, shape.rate * seconds, rate, caller.longest_wait, elected)
 
 
-def run(name: str, beside_tcp: bool) -> Outcome:
-    with Lab() as lab, contextlib.closing(Router([lab.host() for _ in range(4)], CASES[name])) as router:
-        outcome = measure(lab, router, CASES[name], beside_tcp)
+def measure_cut_node(lab: Lab, router: Router) -> str:
+    router.reshape(lab.hosts[2], FAR)
+    conf, _, caller = start_nodes(lab, "--http", GATEWAY)
+    read_last = [*lab.hosts[2].enter, "curl", "-sm10", f"http://{GATEWAY}/v1/values?last=2&limit=2"]
+
+    def is_current() -> bool:
+        decided = importer.decided()
+        cells = CELL.findall(subprocess.run(read_last, capture_output=True).stdout)
+        return bool(cells) and int(cells[-1]) >= 5 * decided
+
+    # The leader sends each value to two followers, and the headers add a tenth.
+    with importing(lab.hosts[0], conf, "--rate", int(NEAR.rate / 2 / 2 / 1_100)) as importer:
+        caller.call_for(WARM_UP)
+        router.cut_off = 3
+        time.sleep(3)
+        router.cut_off, mended = 0, time.monotonic()
+        wait_for("the node answers with the latest value", is_current)
+        return f"it answers again after {cell(time.monotonic() - mended, most=5)} s"
+
+
+def measure_new_learner(lab: Lab, router: Router) -> str:
+    for host in lab.hosts:
+        router.reshape(host, Shape(0))
+    conf, _, _ = start_nodes(lab)
+    with importing(lab.hosts[0], conf) as importer:
+        wait_for("the log outlasts the run", lambda: 1_000 * importer.decided() > DURATION * NEAR.rate)
+        importer.process.child.kill()
+    for host in lab.hosts:
+        router.reshape(host, replace(FAR if host.number == 4 else NEAR, loss=0.01))
+    router.share_queue(lab.hosts[:3])  # Any node may serve the learner.
+    learner = lab.hosts[3].start("learner", 9, conf)
+    time.sleep(WARM_UP)
+    printed, begun = learner.out.stat().st_size, time.monotonic()
+    time.sleep(DURATION - WARM_UP)
+    share = (learner.out.stat().st_size - printed) / (NEAR.rate * (time.monotonic() - begun))
+    return f"its output fills {cell(share, least=0.7)} of the link"
+
+
+CATCH_UP_CASES = {"20-cut-80": measure_cut_node, "20-learner-80": measure_new_learner}
+
+
+@contextlib.contextmanager
+def network(name: str, shape: Shape) -> Iterator[tuple[Lab, Router]]:
+    with Lab() as lab, contextlib.closing(Router([lab.host() for _ in range(4)], shape)) as router:
+        yield lab, router
         if results := os.environ.get("RESULTS"):
-            kept = Path(results, f"{name}-tcp" if beside_tcp else name)
-            shutil.copytree(lab.dir, kept, ignore=shutil.ignore_patterns("data-*"), dirs_exist_ok=True)
-        return outcome
+            ignored = shutil.ignore_patterns("data-*")
+            shutil.copytree(lab.dir, Path(results, name), ignore=ignored, dirs_exist_ok=True)
+
+
+def run(name: str, beside_tcp: bool) -> Outcome:
+    with network(f"{name}-tcp" if beside_tcp else name, CASES[name]) as (lab, router):
+        return measure(lab, router, CASES[name], beside_tcp)
+
+
+def cell(figure: float, least: float = 0, most: float = float("inf")) -> str:
+    return f"{round(figure, 2)}{'' if least <= figure <= most else '*'}"
 
 
 def row(name: str) -> str:
-    def cell(figure: float, least: float = 0, most: float = float("inf")) -> str:
-        return f"{round(figure, 2)}{'' if least <= figure <= most else '*'}"
-
+    if name in CATCH_UP_CASES:
+        with network(name, NEAR) as (lab, router):
+            return f"| {name} | {CATCH_UP_CASES[name](lab, router)} |"
     alone, shape = run(name, beside_tcp=False), CASES[name]
     is_imperfect = shape.loss > 0 or shape.is_policed
     cells = [
@@ -180,9 +247,10 @@ def row(name: str) -> str:
     return f"| {' | '.join(cells)} |"
 
 
-names = [name for pattern in sys.argv[1:] or ["*"] for name in fnmatch.filter(CASES, pattern)]
+known = [*CASES, *CATCH_UP_CASES]
+names = [name for pattern in sys.argv[1:] or ["*"] for name in fnmatch.filter(known, pattern)]
 if not names:
-    sys.exit(f"the cases are {', '.join(CASES)}")
+    sys.exit(f"the cases are {', '.join(known)}")
 if TCP != "none" and not shutil.which("iperf3"):
     sys.exit("iperf3 is missing; install it, or set TCP=none")
 # The journals are in memory, so that the link is the only limit.

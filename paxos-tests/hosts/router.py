@@ -14,8 +14,8 @@ from dataclasses import dataclass, field
 from lab import Host, sh
 
 TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
-# Where an IPv4 header has the protocol, and the last byte of the destination.
-PROTOCOL, DESTINATION = 9, 19
+# Where an IPv4 header has the protocol, and the last bytes of the source and the destination.
+PROTOCOL, SOURCE, DESTINATION = 9, 15, 19
 # The router takes packets in batches, to leave the processor to the hosts.
 PAUSE, BATCH = 0.0001, 128
 # A drawn delay holds for this time. If each packet drew its own, all would wait for the slowest.
@@ -79,7 +79,16 @@ class Router(threading.Thread):
     def __init__(self, hosts: list[Host], shape: Shape) -> None:
         super().__init__(daemon=True)
         self.links, self.ends = {host.number: Link(host, shape) for host in hosts}, False
+        self.cut_off = 0  # The number of a host that loses all packets, in both directions.
         self.start()
+
+    def reshape(self, host: Host, shape: Shape) -> None:
+        self.links[host.number].shape = shape
+
+    def share_queue(self, hosts: list[Host]) -> None:
+        """From now on these hosts send through one link."""
+        for host in hosts:
+            self.links[host.number].departures = self.links[hosts[0].number].departures
 
     def take_traffic(self) -> list[Traffic]:
         """What each host has sent since the last call."""
@@ -100,7 +109,8 @@ class Router(threading.Thread):
                 while link.arrivals and link.arrivals[0][0] <= now:
                     _, packet = link.arrivals.popleft()
                     link.traffic.carried.append(packet)
-                    os.write(self.links[packet[DESTINATION]].device, packet)
+                    if self.cut_off not in (packet[SOURCE], packet[DESTINATION]):
+                        os.write(self.links[packet[DESTINATION]].device, packet)
 
     def close(self) -> None:
         self.ends = True
