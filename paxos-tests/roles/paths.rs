@@ -72,6 +72,17 @@ fn a_policer_that_drops_most_copies_of_each_proposal_is_not_flooded() {
 }
 
 #[test]
+fn a_nearby_node_catches_up_at_the_pace_of_a_policer() {
+    run(&format!(
+        "{}; crash acceptor 3; {}; expect clients done within 9s; links carry 20 Mbit/s behind a policer; \
+         begin counting; revive acceptor 3; revive proposer 3; pass 100ms; expect everybody caught up within 5s; \
+         expect at most 3500 drops",
+        unicast_nodes("calm", 4096),
+        import(11, 6000)
+    ));
+}
+
+#[test]
 fn the_copies_of_a_first_flight_cause_no_election_on_a_narrow_link() {
     for (acceptors, kib) in [(3, 64), (5, 64), (3, 1500), (5, 1500)] {
         run(&format!(

@@ -13,6 +13,7 @@
 //! or the answers end or are mostly lost.
 
 mod patience;
+mod request_pace;
 mod request_size;
 mod source;
 mod stream;
@@ -24,6 +25,7 @@ use super::{Nanos, Notice, Outbox, Setup, To};
 use crate::limits::{CATCH_UP_MAX, MS, STREAM_MAX, US};
 use alloc::boxed::Box;
 use patience::Patience;
+use request_pace::{PartialAnswer, RequestPace};
 use request_size::RequestSize;
 use source::SourceChoice;
 use stream::{Bounds, Stream};
@@ -40,6 +42,7 @@ pub struct CatchUpTimer {
     /// How many packets the last repair took. Its neighbours are probably as long.
     repair_packets: u64,
     request_size: RequestSize,
+    pace: RequestPace,
     /// How far beyond its frontier the process keeps batches. It must not wait for an answer beyond that.
     reach: u64,
     /// How long the network takes for a request and its answer, with its queues.
@@ -109,6 +112,7 @@ impl CatchUpTimer {
             packet: wire::PACKET_MAX,
             repair_packets: 1,
             request_size: RequestSize::default(),
+            pace: RequestPace::new(),
             reach: STREAM_MAX,
             path: 0,
             patience: Patience::default(),
@@ -242,12 +246,20 @@ impl CatchUpTimer {
                 && now >= self.streams_from
                 && self.may_stream(gap.first, out))
             {
-                return Some(missing(until));
+                return Some(self.counted(now, missing(until), out));
             }
             (self.waiting, self.stream) =
                 (None, Some(Box::new(Stream::new(now, self.packet, asked_until.unwrap_or(0)))));
         }
         self.stream_request(now, timer, gap, missing, out)
+    }
+
+    /// Tells the pace about a request that crosses a link. A crowd has its own rule for answers that are cut off.
+    fn counted(&mut self, now: Nanos, request: Missing, out: &Outbox) -> Missing {
+        if !out.host().is_loopback && self.local_until.is_none() && out.guest().is_crowded != Some(true) {
+            self.pace.count_request(now, request.iter().map(|range| range.until - range.first).sum());
+        }
+        request
     }
 
     /// The answers to a crowd share one queue, and the acceptor of a node fetches for all its roles.
@@ -344,6 +356,7 @@ impl CatchUpTimer {
             }
             self.waiting = None;
             self.request_size.end();
+            self.pace.forget_request();
             return None;
         }
         let network = if self.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
@@ -383,6 +396,10 @@ impl CatchUpTimer {
                 return None;
             }
         }
+        if now < self.pace.next_at() {
+            waiting.until = self.pace.next_at();
+            return None;
+        }
         let overdue = waiting.asked.filter(|_| !answered);
         let in_vain = waiting.silent && frontier == waiting.frontier;
         let silences = if in_vain { waiting.silences + 1 } else { 0 };
@@ -398,7 +415,13 @@ impl CatchUpTimer {
         } else if let Some(is_crowded) = out.guest().is_crowded.filter(|_| has_link) {
             self.request_size.note_partial(now, self.highest > frontier, is_crowded);
         }
-        let size = self.limit().min(self.reach).min(self.request_size.next_request(now, known, out));
+        let partial = overdue.map(|_| PartialAnswer {
+            repairs: self.request_size.repairs(),
+            has_holes: self.highest > frontier,
+        });
+        let paced = self.pace.end_answer(now, partial, self.request_size.least_wait());
+        let size =
+            self.limit().min(self.reach).min(paced).min(self.request_size.next_request(now, known, out));
         let until = known.min(frontier + size).min(self.local_until.unwrap_or(u64::MAX));
         // Over a long or narrow path a late answer is likelier than a lost one, and a second copy is expensive.
         // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.

@@ -82,6 +82,11 @@ impl RequestSize {
         self.waits[0].min(self.waits[1])
     }
 
+    /// How many repairs the present answer has brought.
+    pub fn repairs(&self) -> u64 {
+        self.repairs
+    }
+
     pub fn count_repair(&mut self) {
         self.repairs += 1;
     }

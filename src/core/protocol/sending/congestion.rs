@@ -23,7 +23,7 @@
 
 mod distance;
 mod losses;
-mod policer;
+pub mod policer;
 
 use super::rto::PROBE_PACKETS;
 use crate::limits::{COPIES_FEW, MS};
@@ -355,9 +355,15 @@ impl Controller {
     /// each round trip. They share the queue with the others, so the limit falls until both fit.
     /// `may_borrow` lets it take from later round trips.
     pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
-        let cost =
-            (length as u64 * self.round_trip() / self.limit()).max(self.policer.time_for(length as u64));
-        self.extras.try_spend(now, cost, if may_borrow { SECOND } else { self.round_trip() } + cost)
+        let paced = self.policer.time_for(length as u64);
+        let cost = (length as u64 * self.round_trip() / self.limit()).max(paced);
+        let may_leave =
+            self.extras.try_spend(now, cost, if may_borrow { SECOND } else { self.round_trip() } + cost);
+        // A policer would drop other packets in its place, which then need repairs too. Those keep half the pace.
+        if may_leave && paced > 0 {
+            self.paced_until = (self.paced_until.max(now) + paced / 2).min(now + ROUND_TRIP_MAX);
+        }
+        may_leave
     }
 
     /// Every packet below this sequence number has arrived, or is lost.

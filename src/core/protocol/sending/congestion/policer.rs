@@ -94,7 +94,7 @@ struct Pace {
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Policer {
+pub struct Policer {
     packet: u64,
     period: Period,
     /// Only reports on packets from this time on count, because earlier losses belong to another pace.
