@@ -1,6 +1,6 @@
 //! Long and imperfect paths are used (invariant 39). The simulator itself fails a run in which one is flooded.
 
-use crate::run;
+use crate::{run, sweep};
 
 /// Three nodes whose receive buffers have this size, on paths that exist before they start.
 fn nodes(paths: &str, kib: u64) -> String {
@@ -80,6 +80,18 @@ fn a_nearby_node_catches_up_at_the_pace_of_a_policer() {
         unicast_nodes("calm", 4096),
         import(11, 6000)
     ));
+}
+
+#[test]
+fn a_relay_that_gets_only_short_packets_does_not_stall_an_import() {
+    sweep(2, |_| {
+        "there is no multicast; packets of 1272 bytes; heartbeats every 100ms; suspicion after 500ms; \
+         acceptors have 4096 KiB; proposers have 4096 KiB; learners have 4096 KiB; segments of 16384 KiB; nodes 1 2 3; \
+         3 durable acceptors; 3 proposers; expect proposer 1 leads within 9s; pass 1s; start learner 9; pass 1s; \
+         links carry 50 Mbit/s behind 64 KiB; host 2 loses packets above 1100 bytes; begin counting; \
+         client 1 submits 2500 values of 1000 bytes; expect clients done within 3s; expect at most 0 campaigns"
+            .into()
+    });
 }
 
 #[test]

@@ -185,7 +185,9 @@ impl RelayTree {
     }
 
     /// Gives up the relays if the leader has only repeated itself for a while: a link between two of them
-    /// may be broken. Takes the bytes of this turn's proposals, and returns how many are surely new.
+    /// may be broken. A relay may also answer every question and get no long packet. Its requests for repairs
+    /// would hide that, so the leader's own verdict counts too.
+    /// Takes the bytes of this turn's proposals, and returns how many are surely new.
     pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
         let packets = out
             .counters()
@@ -194,7 +196,7 @@ impl RelayTree {
         let repeated = packets as usize * out.layout().packet;
         let is_stuck =
             bytes > 0 && bytes <= repeated && self.horizon(now) + self.lull(now) / 2 > self.pays_until;
-        if is_stuck && self.copies(now) < self.all {
+        if (is_stuck || out.is_path_blocked(now)) && self.copies(now) < self.all {
             (self.pays_until, self.avoided_until) = (0, now + AVOID);
         }
         bytes.saturating_sub(repeated)
@@ -227,12 +229,13 @@ impl RelayTree {
 
     /// Congestion control holds the proposals back. It keeps the queues short and the pace even, so neither the
     /// round trip nor a burst would show that the link is full.
-    pub fn note_full_path(&mut self, now: Nanos) {
-        if self.round_trip >= FAR {
+    pub fn note_full_path(&mut self, now: Nanos, is_policed: bool) {
+        if self.round_trip >= FAR || is_policed {
             self.slow_until = now + SLOW_KEPT;
-            if self.copies == 1 && !self.direct.is_empty() {
-                self.trial.begin(now);
-            }
+        }
+        // A policer's pace counts proposals and not their copies, so a trial would only flood it.
+        if self.round_trip >= FAR && !is_policed && self.copies == 1 && !self.direct.is_empty() {
+            self.trial.begin(now);
         }
         if self.has_long_queues(now) {
             self.prolong(now);

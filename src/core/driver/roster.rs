@@ -270,7 +270,7 @@ impl Roster {
                 relays.note_round_trip(now, out.vote_round_trip());
                 relays.sends(now, new);
                 if new > 0 && out.is_path_full() {
-                    relays.note_full_path(now);
+                    relays.note_full_path(now, out.is_path_policed());
                 }
             }
             relays.ask(now, out);

@@ -61,6 +61,9 @@ pub struct Outbox {
     counters: OutboxCounters,
     vote_round_trip: Nanos,
     is_path_full: bool,
+    is_path_policed: bool,
+    /// When the leader last found that its repeats keep getting lost.
+    blocked_at: Option<Nanos>,
     spared: heapless::Vec<SocketAddr, SPARED_MAX>,
     members: Option<wire::MemberList>,
     has_new_members: bool,
@@ -98,6 +101,8 @@ impl Outbox {
             counters: OutboxCounters::default(),
             vote_round_trip: 0,
             is_path_full: false,
+            is_path_policed: false,
+            blocked_at: None,
             spared: heapless::Vec::new(),
             members: None,
             has_new_members: false,

@@ -52,6 +52,18 @@ impl Outbox {
         self.is_path_full
     }
 
+    /// Whether a policer sets that pace. It causes no delay that would show a slow link.
+    #[inline]
+    pub fn is_path_policed(&self) -> bool {
+        self.is_path_policed
+    }
+
+    /// Whether the leader has found in this turn that short packets reach a majority, and its proposals do not.
+    #[inline]
+    pub fn is_path_blocked(&self, now: Nanos) -> bool {
+        self.blocked_at == Some(now)
+    }
+
     /// The receivers that should get no copies of proposals, because their paths cannot carry them.
     #[inline]
     pub fn spared(&self) -> &[SocketAddr] {
@@ -67,8 +79,18 @@ impl Outbox {
     }
 
     #[inline]
-    pub(in crate::protocol) fn publish_path(&mut self, vote_round_trip: Nanos, is_full: bool) {
-        (self.vote_round_trip, self.is_path_full) = (vote_round_trip, is_full);
+    pub(in crate::protocol) fn publish_path(
+        &mut self,
+        vote_round_trip: Nanos,
+        is_full: bool,
+        is_policed: bool,
+    ) {
+        (self.vote_round_trip, self.is_path_full, self.is_path_policed) =
+            (vote_round_trip, is_full, is_policed);
+    }
+
+    pub(in crate::protocol) fn publish_blocked_path(&mut self, now: Nanos) {
+        self.blocked_at = Some(now);
     }
 
     #[inline]

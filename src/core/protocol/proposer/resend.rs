@@ -1,14 +1,16 @@
 //! What the leader sends again, because it was lost or nobody answers.
 
 use super::super::outbox::{Outbox, To};
-use super::super::sending::Probes;
 use super::super::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
-use super::{Nanos, PACE, Proposer, RETRANSMIT};
+use super::super::sending::{Probes, Sender};
+use super::{Nanos, PACE, Proposer, RETRANSMIT, STALL};
 use core::net::SocketAddr;
 use wire::{Phase2b, Range, Role, flags};
 
 /// Instances that a turn sends again at most.
 const RESEND: usize = 128;
+/// If a stalled leader has lost so many copies of a proposal, its path is blocked.
+const BLOCKED_TIMES: u16 = 4;
 
 impl Proposer {
     /// Sends again at once what was lost on the way to an acceptor: its vote leaves the instance
@@ -41,7 +43,13 @@ impl Proposer {
                 let early = now.saturating_sub(sending.at) < waited;
                 // After so many attempts the acceptors probably have no space. The timer's probes find out.
                 let is_refused = sending.times >= RESEND_LIMIT && sending.at >= self.fitness.progress;
-                if !lost || early || is_refused || self.has_majority(instance) {
+                if !lost || early || self.has_majority(instance) {
+                    continue;
+                }
+                if sending.times >= BLOCKED_TIMES && now >= self.fitness.progress + STALL {
+                    out.publish_blocked_path(now);
+                }
+                if is_refused {
                     continue;
                 }
                 self.leader.sender.lost(now, instance);
@@ -83,7 +91,8 @@ impl Proposer {
         if top > self.leader.measured_until {
             self.leader.measured_until = top;
             if self.leader.sender.measure(now, top - 1) {
-                out.publish_path(self.leader.sender.rto.round_trip(), self.leader.sender.path.is_limiting());
+                let Sender { path, rto, .. } = &self.leader.sender;
+                out.publish_path(rto.round_trip(), path.is_limiting(), path.is_policed());
             }
         }
     }
