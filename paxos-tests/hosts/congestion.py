@@ -132,7 +132,10 @@ def configure(lab: Lab, hosts: list[Host]) -> Path:
 def start_nodes(lab: Lab, *options: object) -> tuple[Path, list[Process], Caller]:
     hosts = lab.hosts[:3]
     conf = configure(lab, hosts)
-    nodes = [h.start("node", h.number, conf, "--stats", lab.dir / f"{h.number}.json", *options) for h in hosts]
+    nodes = [
+        host.start("node", host.number, conf, "--stats", lab.dir / f"{host.number}.json", *options)
+        for host in hosts
+    ]
     caller = Caller(hosts[2], 101, conf, subprocess.PIPE)
     nodes[0].logs("leading in ballot")
     caller.call_for(0.1)
