@@ -268,7 +268,8 @@ impl Disk {
         self.synced.retain(|synced| synced.segment != number);
         let part = bytes.len().min(SECTOR * chance.below(self.segment_len / SECTOR as u64) as usize);
         match chance.below(4) {
-            0 => return,
+            // Without a marker, the last file is all that shows a log. A later segment shows it even if empty.
+            0 if numbers.len() > 1 || self.has_marker => return,
             1 => bytes.truncate(part),
             2 => bytes[..part].fill(0),
             _ => bytes.fill(0),
