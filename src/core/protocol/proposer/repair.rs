@@ -274,9 +274,14 @@ impl Proposer {
                 let length = if out.is_sibling(to) { 0 } else { self.packet_length(instance) };
                 // A learner of a crowd would take an answer without its end for a full queue, and back off.
                 let has_begun = self.repairs.sent > sent_before;
-                if self.repairs.is_queued((to, instance), queued_since, is_crowded && !has_begun)
-                    || !self.leader.sender.path.try_send_extra(now, length, is_crowded && has_begun)
-                {
+                if self.repairs.is_queued((to, instance), queued_since, is_crowded && !has_begun) {
+                    continue;
+                }
+                if !self.leader.sender.path.try_send_extra(now, length, is_crowded && has_begun) {
+                    // Silence would cost that learner its whole backoff, although other links may be idle.
+                    if serves_only_holes && instance < stored_until && elsewhere.accepts(instance) {
+                        elsewhere.insert(instance);
+                    }
                     continue;
                 }
                 self.repairs.served.write(((to, instance), now));
