@@ -61,12 +61,15 @@ fn a_policer_is_filled_and_drops_little() {
 
 #[test]
 fn a_policer_that_drops_most_copies_of_each_proposal_is_not_flooded() {
-    for (packet, learners, rate) in [(1472, 5, 5), (9000, 4, 8)] {
+    for (packet, suspect, acceptors, learners, rate, values) in
+        [(1472, 400, 3, 5, 5, 2000), (9000, 400, 3, 4, 8, 2000), (9000, 1000, 5, 5, 5, 3000)]
+    {
         run(&format!(
-            "there is no multicast; packets of {packet} bytes; suspicion after 400ms; 3 durable acceptors; \
-             2 proposers; {learners} learners; expect proposer 1 leads within 9s; pass 1s; begin counting; \
+            "there is no multicast; packets of {packet} bytes; suspicion after {suspect}ms; \
+             {acceptors} durable acceptors; 2 proposers; {learners} learners; \
+             expect proposer 1 leads within 9s; pass 1s; begin counting; \
              links carry {rate} Mbit/s behind a policer; {}; pass 5s; expect at most 0 campaigns",
-            import(15, 2000)
+            import(15, values)
         ));
     }
 }

@@ -7,8 +7,8 @@ use super::Nanos;
 use crate::limits::MS;
 use crate::protocol::sending::congestion::policer::Policer;
 
-/// The policer counts so many instances as one packet. That raises its lowest pace, because a leader with a
-/// full link also leaves out most of an answer, and the next one may come from a free link.
+/// The policer gets instances in place of bytes, and counts so many as one packet. That raises its lowest pace,
+/// because a leader with a full link also leaves out most of an answer, and the next one may come from a free link.
 const INSTANCES_PER_PACKET: u64 = 4;
 /// A paced request asks for what passes in this time and in its round trip, or for so many instances.
 const PACED_TIME: Nanos = 4 * MS;

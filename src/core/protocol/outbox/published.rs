@@ -58,7 +58,7 @@ impl Outbox {
         self.is_path_policed
     }
 
-    /// Whether the leader has found in this turn that short packets reach a majority, and its proposals do not.
+    /// Whether the leader has found in this turn that an acceptor answers, but keeps missing a proposal.
     #[inline]
     pub fn is_path_blocked(&self, now: Nanos) -> bool {
         self.blocked_at == Some(now)
