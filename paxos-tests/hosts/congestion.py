@@ -1,6 +1,6 @@
 """Imports values of 1 kB at full speed into three nodes with the settings of `paxos init`, over narrow links.
 
-Every host sends on a link of its own. Each case prints a row, and a star marks a figure that misses its goal.
+Every host sends on a link of its own. Each import prints a row, and a star marks a figure that misses its goal.
 A case is named MBITS-QUEUE-MS, such as 20-short-30. Arguments select cases, and may contain wildcards.
 The cases MBITS-lossy-MS have a queue of 400 kB, lose 2 % at random, and add up to 5 ms each way.
 Two cases measure catch-up instead, on a host whose packets take 80 ms. In 20-cut-80 it has a node, which is
@@ -229,9 +229,6 @@ def cell(figure: float, least: float = 0, most: float = float("inf")) -> str:
 
 
 def row(name: str) -> str:
-    if name in CATCH_UP_CASES:
-        with network(name, NEAR) as (lab, router):
-            return f"| {name} | {CATCH_UP_CASES[name](lab, router)} |"
     alone, shape = run(name, beside_tcp=False), CASES[name]
     is_imperfect = shape.loss > 0 or shape.is_policed
     cells = [
@@ -260,6 +257,11 @@ if TCP != "none" and not shutil.which("iperf3"):
 sh("mount -t tmpfs tmpfs /dev/shm")
 os.environ["TMPDIR"] = "/dev/shm"
 shares = "" if TCP == "none" else f" first copies beside {TCP} | {TCP} |"
-print(f"| case | values/s | offered / carried | first copies | longest call, s | elections |{shares}")
-for name in names:
+if imports := [name for name in names if name in CASES]:
+    print(f"| case | values/s | offered / carried | first copies | longest call, s | elections |{shares}")
+for name in imports:
     print(row(name))
+for name in names:
+    if name in CATCH_UP_CASES:
+        with network(name, NEAR) as (lab, router):
+            print(f"{name}: {CATCH_UP_CASES[name](lab, router)}")
