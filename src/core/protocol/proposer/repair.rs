@@ -250,6 +250,8 @@ impl Proposer {
         let queued_since = now.saturating_sub(self.leader.sender.path.round_trip().max(busy));
         // If each learner of a crowd needs its own copy, even the last instances would fill the leader's link.
         let serves_only_holes = self.is_of_crowd(asker) && !shares && !out.host().is_loopback;
+        // Handing on takes the leader's link too, which proposals in flight need more.
+        let may_hand_on = serves_only_holes && self.leader.sent_until <= decided_until;
         let (mut elsewhere, sent_before) = (RangeSet::default(), self.repairs.sent);
         for range in RangeRecord::all(ranges) {
             let until = range.until.min(decided_until).min(range.first.saturating_add(CATCH_UP_MAX));
@@ -279,7 +281,7 @@ impl Proposer {
                 }
                 if !self.leader.sender.path.try_send_extra(now, length, is_crowded && has_begun) {
                     // Silence would cost that learner its whole backoff, although other links may be idle.
-                    if serves_only_holes && instance < stored_until && elsewhere.accepts(instance) {
+                    if may_hand_on && instance < stored_until && elsewhere.accepts(instance) {
                         elsewhere.insert(instance);
                     }
                     continue;

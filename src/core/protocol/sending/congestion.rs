@@ -191,7 +191,7 @@ impl Controller {
             scale(&mut self.window);
             self.ceiling.iter_mut().for_each(|ceiling| scale(&mut ceiling.bytes));
             // Behind a policer, a leader with jumbo packets often loses its relays and sends all copies itself.
-            // With shorter packets, a lower pace would only slow a crowd whose full queue passes for a policer.
+            // With shorter packets, a lower pace would only do harm where a full queue passes for a policer.
             let whole = ETHERNET_PACKET as u64;
             if self.packet > whole {
                 self.policer.set_packet((whole * unit / self.packet).max(whole / 4));
