@@ -279,5 +279,7 @@ class ReusedSegments(unittest.TestCase):
                 cluster.stop(how=signal.SIGKILL)
                 cluster.run(CURRENT, "paxos log verify data-1")
                 cluster.start(CURRENT, "node", 1)
+                # The node reads its log before it leads, and a learner waits for only two seconds.
+                cluster.says("node1", b"leading in ballot")
                 position = objects(cluster.read("order.json"))[-1]["position"]
                 self.assertTrue(cluster.order(CURRENT, f"--after {position}").endswith(values))
