@@ -20,11 +20,12 @@ prepare_for() {
         return
     fi
     if [[ $level != default && ! $quick ]]; then once "install_for_$level"; fi
-    if [[ $level == release ]]; then once build_release; fi
+    if [[ $level == release ]]; then once use_release; fi
     [[ $1 != building ]] || return 0
     [[ ! $shell || ! ${PAXOS_BIN-} ]] || return 0
     once build_tests
-    if [[ $shell ]]; then once build_release; fi
+    if [[ $shell ]]; then once use_release; fi
+    if [[ $2 == with_optimization\ * ]]; then once build_release; fi
     local version versions
     [[ $2 =~ ^with_releases\ ([^ ]+) ]] || return 0
     versions=${BASH_REMATCH[1]}
@@ -103,6 +104,10 @@ build_release() {
     begin_step "build the release" "$NO_LIMIT" cargo build --release --target-dir target \
         --workspace --exclude paxos-tests --exclude paxos-counts --lib --bins --example typed --example api_0_5
     await_builds
+}
+
+use_release() {
+    once build_release
     export PAXOS_BIN=$workspace/target/release/paxos WIRE_BIN=$workspace/target/release/wire
 }
 
