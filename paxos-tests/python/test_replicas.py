@@ -283,6 +283,32 @@ def test_a_replica_whose_digest_differs_ends(config):
     assert replicas[1].failure() is None
 
 
+def test_the_remedy_for_a_dispute_keeps_the_chosen_state(config):
+    class Stepping(Counter):
+        def __init__(self, step):
+            self.step = step
+
+        def apply(self, command):
+            self.value += self.step
+            return b""
+
+        def digest(self):
+            return str(self.value)
+
+    def is_disputed():
+        return kept.status().agreement is paxos.Agreement.DISPUTED
+
+    with paxos.Replica(config, 2, "kept", Stepping(100)) as kept:
+        with paxos.Replica(config, 3, "other", Stepping(10)) as other:
+            until(lambda: other.call(b"", LONG) == b"" and is_disputed())
+            chosen = kept.read(value, LONG)
+            kept.save(LONG)
+        until(lambda: not is_disputed())
+        for id in 3, 4:
+            with paxos.Replica(config, id, f"empty-{id}", Stepping(1)) as new:
+                assert new.read(value, LONG) == chosen
+
+
 def test_status_follows_the_replica(node):
     replica = node.replica(Counter())
     replica.call(b"", LONG)

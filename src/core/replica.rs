@@ -40,6 +40,7 @@ mod turn;
 
 pub use applied_ids::{REMEMBERED, WINDOW};
 pub use comparison::StateDigests;
+pub(crate) use digests::DISPUTE_LIFE;
 pub use new_fields::whole_digest;
 pub use replies::{ParseRequestIdError, RequestId, Scope};
 pub use rollout::UpgradeRefusal;

@@ -205,7 +205,7 @@ fn answer(
     let _served = Arc::clone(&open.served);
     drop(open);
     allow_silence(stream, CHECK_EVERY)?;
-    let (head, state) = snapshot().ok_or_else(|| refused("this replica has no snapshot"))?;
+    let (head, state) = snapshot().ok_or_else(|| refused("this replica has no state that it may offer"))?;
     let mut writer = SnapshotWriter::new(Records::new(Upload(stream), cipher), head)?;
     state(&mut ProgramStream::enter(&mut writer))?;
     writer.finish().map(|_| ())

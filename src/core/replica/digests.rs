@@ -16,6 +16,8 @@ use zerocopy::FromZeros;
 const PERIOD: Nanos = 1000 * MS;
 /// A replica that was silent for this long no longer counts towards a majority.
 const PEER_LIFE: Nanos = 10 * PERIOD;
+/// A dispute is over this long after the other replicas have stopped. Until then no new replica gets the state.
+pub(crate) const DISPUTE_LIFE: Nanos = PEER_LIFE + 2 * PERIOD;
 /// For a peer that waits for a comparison, the stride is halved this many times.
 const SHORTENING: u32 = 3;
 /// How many of its own digests a replica keeps for peers that lag.

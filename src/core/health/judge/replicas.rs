@@ -3,6 +3,8 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::health::process::{ObservedProcess, ObservedReplica};
+use crate::limits::MS;
+use crate::replica::DISPUTE_LIFE;
 use crate::replica::service::ShapeId;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -19,7 +21,7 @@ impl ClusterJudge<'_> {
                     "replica-diverged",
                     format!("replica {} has another state than the majority, and has stopped", self.name(process)),
                     "inspect `snapshot.diverged` in its directory, and make the state machine deterministic. To \
-                     rejoin, start it with an empty directory and state",
+                     rejoin, start it with an empty directory and state (on a node, empty only the folder `replica`)",
                 );
             }
         }
@@ -35,8 +37,13 @@ impl ClusterJudge<'_> {
                     "replicas hold different states, and no majority agrees with {}",
                     self.labels(disputed)
                 ),
-                "they still answer, so stop their callers. Make the state machine deterministic, keep one \
-                 replica's directory, and start the others with empty ones",
+                format!(
+                    "they still answer, so stop their callers, and make the state machine deterministic. Leave one \
+                     replica running, stop all others, and wait {} s. Only then start them with empty directories \
+                     (on a node, empty only the folder `replica`). One that starts sooner replays the log, and may \
+                     outvote the state that you keep",
+                    DISPUTE_LIFE / (1000 * MS)
+                ),
             );
         }
         for process in
