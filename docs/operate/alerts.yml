@@ -35,7 +35,7 @@ groups:
           description: Start the program of the service. `paxos status` has further advice.
 
       - alert: PaxosDataAtRisk
-        expr: max by (job, kind) (paxos_problem{kind=~"learners-differ|needs-recovery|keys-conflict"}) > 0
+        expr: max by (job, kind) (paxos_problem{kind=~"learners-differ|replicas-differ|needs-recovery|keys-conflict"}) > 0
         labels: {severity: critical}
         annotations:
           summary: "The cluster {{ $labels.job }} has the problem {{ $labels.kind }}."

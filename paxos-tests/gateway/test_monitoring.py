@@ -75,12 +75,13 @@ class Rules(unittest.TestCase):
             ("PaxosServiceDown", 1.5, "paxos_service_failure_tolerance", {"service": "locks"}, 1, -1),
             ("PaxosNoReplica", 1.5, "paxos_problem", {"kind": "no-replica"}, 0, 1),
             ("PaxosDataAtRisk", 0, "paxos_problem", {"kind": "learners-differ"}, 0, 1),
+            ("PaxosDataAtRisk", 0, "paxos_problem", {"kind": "replicas-differ"}, 0, 1),
             ("PaxosUnmonitored", 1.5, "up", {}, 1, 0),
             ("PaxosProblem", 1.5, "paxos_healthy", {}, 1, 0),
             ("PaxosNoSpare", 10, "paxos_failure_tolerance", {}, 1, 0),
             ("PaxosLastingWarning", 60, "paxos_warning", {"kind": "filling"}, 0, 1),
         ]
-        self.assertCountEqual([case[0] for case in cases], re.findall(r"alert: (\w+)", RULES))
+        self.assertCountEqual({case[0] for case in cases}, re.findall(r"alert: (\w+)", RULES))
         for alert, delay, name, labels, good, bad in cases:
             with self.subTest(alert):
                 fault = series(name, f"{good} {bad}x69 {good}", **labels)
