@@ -1,6 +1,6 @@
 """Imports values of 1 kB at full speed into three nodes with the settings of `paxos init`, over narrow links.
 
-Every host sends on a link of its own. Each import prints a row, and a star marks a figure that misses its goal.
+Every host sends on a link of its own. Each import prints a row, and a star marks a missed goal.
 A case is named MBITS-QUEUE-MS, such as 20-short-30. Arguments select cases, and may contain wildcards.
 The cases MBITS-lossy-MS have a queue of 400 kB, lose 2 % at random, and add up to 5 ms each way.
 Two cases measure catch-up instead, on a host whose packets take 80 ms. In 20-cut-80 it has a node, which is
