@@ -1,8 +1,10 @@
 """Gunicorn's workers post and Chromium reads, with the manual's nginx file and JavaScript, during deploys."""
 
 import os
+import select
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import time
@@ -24,6 +26,44 @@ def application(environ, start_response):
     start_response("200 OK", [("Content-Type", "text/html")])
     return [answer.encode()]
 """
+
+
+@unittest.skipUnless(shutil.which("nginx"), "nginx is missing")
+class Repeats(unittest.TestCase):
+    """Plain sockets stand for the gateways, because a real one meets these moments only by chance."""
+
+    def setUp(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.close)
+        self.listeners = [self.enterContext(socket.create_server(("127.0.0.1", 0))) for _ in GATEWAYS]
+        cluster.nginx(f"127.0.0.1:{PROXY}", [listener.getsockname()[1] for listener in self.listeners])
+        until("nginx listens", (cluster.path / "nginx.pid").exists)
+        self.post = self.enterContext(ThreadPoolExecutor(1)).submit(request, PROXY, "/v1/values", b"value")
+
+    def answer(self, status, stops=False):
+        listeners, _, _ = select.select(self.listeners, [], [], 10)
+        self.assertTrue(listeners, "no gateway gets the post")
+        connection, _ = listeners[0].accept()
+        if stops:
+            self.listeners.remove(listeners[0])
+            listeners[0].close()
+        with connection, connection.makefile("rb") as stream:
+            while stream.readline().strip():
+                pass
+            self.assertEqual(stream.read(5), b"value")
+            if status:
+                connection.sendall(b"HTTP/1.1 %d X\r\nContent-Length: 0\r\n\r\n" % status)
+
+    def test_a_post_moves_on_from_a_gateway_that_refuses_it_and_stops(self):
+        self.answer(503, stops=True)
+        self.answer(200)
+        self.assertEqual(self.post.result().status, 200)
+
+    def test_a_post_that_may_be_decided_is_not_repeated(self):
+        self.answer(503)
+        self.answer(None)
+        self.assertEqual(self.post.result().status, 502)
+        self.assertEqual(select.select(self.listeners, [], [], 0)[0], [])
 
 
 @unittest.skipUnless(all(map(shutil.which, ["nginx", "chromium"])), "nginx or chromium is missing")
