@@ -120,6 +120,18 @@ fn new_fields_that_differ_hold_the_upgrade_back_and_end_nobody() {
     }
 }
 
+#[test]
+fn replicas_that_are_starting_do_not_hold_an_upgrade_back() {
+    let script = |_| {
+        format!(
+            "state machines have version 2; {}; pass 5s; restart replica 1; replica 1 upgrades; \
+             restart replica 2 with an empty disk; restart replica 3 with an empty disk; pass 5s; {READY}",
+            service(0, THREE, 3)
+        )
+    };
+    sweep_and(6, script, |world| assert!(!world.tally().contains_key("upgrade refused")));
+}
+
 /// A canary's own calls might be ones that the former release cannot decode.
 fn values(id: u64) -> String {
     format!("client 1{id} submits 5 values; expect clients done within 20s; pass 5s")

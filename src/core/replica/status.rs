@@ -188,9 +188,11 @@ impl Replica {
             link.asks_clocks = Some(now);
             return Some(Action::Turn);
         }
-        if self.digests.take_news()
-            | self.comparison.outcomes.take_news()
-            | (has_level_3 && self.rollout.is_report_due(now))
+        // Until the level is known a report would lack the versions, and peers would assume version 1.
+        if self.level > 0
+            && (self.digests.take_news()
+                | self.comparison.outcomes.take_news()
+                | (has_level_3 && self.rollout.is_report_due(now)))
         {
             link.tells_peers = true;
             self.update_report(now, learner);
