@@ -129,7 +129,10 @@ fn replicas_that_are_starting_do_not_hold_an_upgrade_back() {
             service(0, THREE, 3)
         )
     };
-    sweep_and(6, script, |world| assert!(!world.tally().contains_key("upgrade refused")));
+    sweep_and(6, script, |world| {
+        assert!(!world.tally().contains_key("upgrade refused"));
+        assert!(world.tally().contains_key("upgrade done"));
+    });
 }
 
 /// A canary's own calls might be ones that the former release cannot decode.
