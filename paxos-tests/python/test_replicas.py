@@ -7,6 +7,7 @@ import threading
 import time
 import traceback
 import weakref
+from pathlib import Path
 
 import paxos
 import pytest
@@ -154,6 +155,45 @@ def test_a_new_replica_streams_the_state_of_a_peer(port):
         with paxos.Replica(config, 2, "second", machine := Streamed()) as second:
             assert second.read(value, LONG) == 80
             assert hasattr(machine, "kept"), "it has read the log, not a snapshot"
+
+
+class Remarked(Counter):
+    """Stores a remark with its state, and takes long for the remark `early`."""
+
+    remark = b"fresh"
+
+    def snapshot(self):
+        if self.remark == b"early":
+            time.sleep(0.15)
+        return b"%d %s" % (self.value, self.remark)
+
+    def restore(self, state):
+        count, self.restored = state.split()
+        self.value = int(count)
+
+
+@pytest.mark.parametrize("then", ["nothing", "a command", "a removal", "damage"])
+def test_a_new_replica_gets_a_slow_early_save_while_that_is_current_and_intact(port, then):
+    config = configure(port, keep="16MiB")
+    with paxos.Node(config, 1, "node") as node, paxos.Replica(config, 2, "first", own := Remarked()) as first:
+        for _ in range(80):
+            first.call(bytes(1 << 20), LONG)
+        first.save(LONG)
+        own.remark, early = b"early", Path("first/snapshot.early")
+        while not early.exists():  # The acceptors may still want a regular save.
+            count = int(first.call(b"", LONG))
+            first._inner.save_early()
+            until(lambda: (status := first.status()).saved == status.applied)
+        own.remark = b"fresh"
+        if then == "a command":
+            count = int(first.call(b"", LONG))
+        elif then == "a removal":
+            early.unlink()
+        elif then == "damage":
+            early.write_bytes(early.read_bytes()[:-1])
+        second = node.replica(machine := Remarked())
+        assert second.read(value, LONG) == count
+        assert machine.restored == (b"early" if then == "nothing" else b"fresh")
 
 
 def test_using_a_replica_within_its_callbacks_fails_instead_of_hanging(node):

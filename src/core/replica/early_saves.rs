@@ -40,6 +40,8 @@ pub(super) struct EarlySaves {
     is_requested: bool,
     /// The last command in the early snapshot that is being written.
     writing: Option<Position>,
+    /// The last command in the latest early snapshot, if its capture was slow and no peer has had it.
+    spare: Option<Position>,
     /// The version of the service at the last capture.
     version: u32,
     last_save: SaveCost,
@@ -123,7 +125,14 @@ impl Replica {
         } else {
             self.early.end_save(now, None);
         }
+        self.early.spare = self.early.writing.filter(|_| self.early.last_save.capture > SMALL_CAPTURE);
         self.early.writing
+    }
+
+    /// Whether a peer should get the early snapshot as the [offer](Replica::offer). It may have waited for that
+    /// capture already. The file is sent only once, so damage to it costs one attempt.
+    pub fn offers_early_snapshot(&mut self) -> bool {
+        self.early.spare.take().is_some_and(|last| Some(last) == self.offer())
     }
 
     #[inline]

@@ -159,6 +159,11 @@ impl<D: Directory> SnapshotStore<D> {
         Ok(None)
     }
 
+    /// Opens the early snapshot, if it ends with this command.
+    pub fn open_early(&mut self, last: Position) -> Option<SnapshotReader<D::File>> {
+        self.directory.open(EARLY).and_then(SnapshotReader::new).ok().filter(|early| early.position == last)
+    }
+
     /// Describes each damaged file that [`SnapshotStore::load`] passed over.
     pub fn damage(&self) -> impl Iterator<Item = String> {
         self.damage.iter().map(|(name, error)| format!("`{name}` is unusable: {error}"))

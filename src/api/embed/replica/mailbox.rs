@@ -11,6 +11,9 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::task::Waker;
 
+/// The thread that sends a state to a peer.
+pub type Asker = Sender<(SnapshotHead, Snapshot)>;
+
 /// What other threads tell the replica's thread.
 pub enum Message {
     Close,
@@ -25,7 +28,7 @@ pub enum Message {
     Copied(ComparisonJob),
     Digested(Option<StateDigests>),
     /// A peer wants the state.
-    Asked(Sender<(SnapshotHead, Snapshot)>),
+    Asked(Asker),
     Connected(TcpStream),
     Offered(Box<Download>),
     Transferred(io::Result<()>),

@@ -1,6 +1,6 @@
 //! Loads a replica's snapshot, and writes new ones in a thread that also computes digests.
 
-use super::mailbox::{Mailbox, Message};
+use super::mailbox::{Asker, Mailbox, Message};
 use crate::embed::directory::SnapshotDirectory;
 use crate::embed::machine::callback;
 use crate::embed::{ComparisonJob, Failure, FailureKind, Hosted, Position, Snapshot, lock, spawn};
@@ -30,6 +30,7 @@ enum Job {
     Save(SnapshotHead, Displaced, Snapshot),
     SetAside(SnapshotHead, Snapshot),
     Digest(ComparisonJob),
+    OfferEarly(SnapshotHead, Asker),
 }
 
 impl Saver {
@@ -65,6 +66,13 @@ impl Saver {
                         let digest = panic::catch_unwind(AssertUnwindSafe(job));
                         mailbox.send(Message::Digested(digest.ok().and_then(Result::ok)));
                     }
+                    Job::OfferEarly(head, peer) => match lock(&writer).open_early(head.position) {
+                        Some(mut early) => {
+                            let copy: Snapshot = Box::new(move |to| io::copy(&mut early, to).map(drop));
+                            let _ = peer.send((head, copy)); // its thread waits for nothing else
+                        }
+                        None => mailbox.send(Message::Asked(peer)),
+                    },
                     Job::SetAside(head, state) => {
                         if let Err(error) = lock(&writer).set_aside(head, |to| write(state, to)) {
                             log::error!(target: "paxos", "cannot save the diverged state: {error}");
@@ -100,6 +108,11 @@ impl Saver {
     /// [`Message::Digested`] follows.
     pub fn digest(&self, job: ComparisonJob) {
         self.jobs.send(Some(Job::Digest(job))).expect("the thread runs until this is dropped");
+    }
+
+    /// Gives a peer the early snapshot once that is written. Without the file, [`Message::Asked`] follows.
+    pub fn offer_early(&self, head: SnapshotHead, peer: Asker) {
+        self.jobs.send(Some(Job::OfferEarly(head, peer))).expect("the thread runs until this is dropped");
     }
 
     /// Keeps a diverged state. Without one the file only marks the directory.

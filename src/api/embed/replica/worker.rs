@@ -3,7 +3,7 @@
 use super::advice;
 use super::applier::{Applier, take_digest};
 use super::machine_lock::{MachineLock, MachineState};
-use super::mailbox::{Mailbox, Message};
+use super::mailbox::{Asker, Mailbox, Message};
 use super::peers::Peers;
 use super::replies::ReplyQueue;
 use super::saver::Saver;
@@ -367,15 +367,7 @@ impl Worker {
             }
             Message::Copied(job) => self.saver.digest(job),
             Message::Digested(digest) => core.digest_finished(self.shared.clock.now(), digest),
-            Message::Asked(peer) => {
-                if let Some(position) = core.offer()
-                    && let Some(Some(snapshot)) =
-                        self.inspect(core, "snapshot", |state| state.machine().snapshot())
-                {
-                    let bookkeeping = self.shared.machine.lock().service.offered_bookkeeping(core.level());
-                    let _ = peer.send((SnapshotHead { position, bookkeeping }, snapshot)); // its thread waits for nothing else
-                }
-            }
+            Message::Asked(peer) => self.offer(core, peer),
             Message::Connected(connection) => self.peers.connection = Some(connection),
             Message::Offered(download) => match core.offered(download.position, &download.bookkeeping) {
                 Ok(true) => self.peers.restore(*download, Arc::clone(&self.shared))?,
@@ -409,6 +401,21 @@ impl Worker {
             Message::RestoreFailed(failure) => self.fail(core, failure),
         }
         Ok(())
+    }
+
+    fn offer(&self, core: &mut Replica, peer: Asker) {
+        let (Some(position), level) = (core.offer(), core.level()) else { return };
+        let head = || {
+            let bookkeeping = self.shared.machine.lock().service.offered_bookkeeping(level);
+            SnapshotHead { position, bookkeeping }
+        };
+        if core.offers_early_snapshot() {
+            self.saver.offer_early(head(), peer);
+        } else if let Some(Some(snapshot)) =
+            self.inspect(core, "snapshot", |state| state.machine().snapshot())
+        {
+            let _ = peer.send((head(), snapshot)); // its thread waits for nothing else
+        }
     }
 
     fn load_older(&self, core: &mut Replica) -> Result<(), Failure> {
