@@ -202,9 +202,10 @@ impl IdentityCheck {
     }
 }
 
-/// Whether another host had this node's id before, or will have it.
+/// Whether another host had this node's id before, or may have it next. The last list of a removed host is
+/// the one in which it leaves.
 pub fn has_several_hosts(list: &MemberList, id: u16) -> bool {
-    list.node(id).is_some_and(|node| node.tenure() > 0 || node.successor.is_some())
+    list.node(id).is_some_and(|node| node.tenure() > 0 || node.successor.is_some() || node.seat.leaves())
 }
 
 /// Whether the list `new` gives the seat with this id another address than `old` does, and the same disk.
@@ -272,5 +273,21 @@ mod tests {
     fn a_replaced_node_outlasts_the_objection_of_its_successor_and_a_copy_of_that_one_does_not() {
         assert_eq!(meets_holder(0), None);
         assert_eq!(meets_holder(4), Some(Stop::SameId { at: address(Role::Acceptor, 2) }));
+    }
+
+    #[test]
+    fn an_empty_node_gives_way_at_once_to_a_voter_and_not_to_a_host_that_leaves() {
+        let (earlier, later) = (setup(Role::Acceptor, 2, 5), setup(Role::Acceptor, 2, 9));
+        let objection = TestPacket::new(earlier.me, Stamp::default(), &Hello { answered: 9.into() }, &[]);
+        let ends = [wire::Seat::Voter, wire::Seat::Leaving].map(|seat| {
+            let node = wire::ListedNode { seat, ..crate::members::founder(2, "db2".into(), [0, 0]) };
+            let mut out = Outbox::new(LAYOUT, later.me);
+            out.set_log_id(7);
+            let nodes = alloc::vec![node];
+            out.follow_members(&MemberList { log: 7, version: 4, nodes, ..MemberList::default() });
+            IdentityCheck::new(&later).admit(0, address(Role::Acceptor, 2), &objection.parse(), &mut out);
+            out.stopping().is_some()
+        });
+        assert_eq!(ends, [true, false]);
     }
 }
