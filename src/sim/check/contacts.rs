@@ -2,7 +2,6 @@
 
 use super::Checked;
 use crate::failure::hold;
-use core::net::SocketAddr;
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, To};
 use wire::{Kind, ProcessId, Role};
@@ -16,15 +15,16 @@ const PERIOD: Nanos = 1_000 * MS;
 #[derive(Default)]
 pub struct Contacts {
     since: Nanos,
-    guests: Vec<SocketAddr>,
+    guests: Vec<(Role, u16)>,
 }
 
 impl Contacts {
-    /// It sends a packet to the client or learner at this address.
+    /// It sends a packet to this client or learner. All runs of one count once, although each has a new address.
     ///
     /// # Errors
     /// When that makes too many.
-    pub fn add(&mut self, now: Nanos, sender: ProcessId, guest: SocketAddr) -> Checked {
+    pub fn add(&mut self, now: Nanos, sender: ProcessId, guest: ProcessId) -> Checked {
+        let guest = (guest.role, guest.id);
         if now >= self.since + PERIOD {
             *self = Contacts { since: now, guests: Vec::new() };
         }

@@ -151,16 +151,13 @@ impl World {
         if !self.conditions.unicast {
             contacts::multicast(sender.me, run.to, kind)?;
         }
-        let is_guest = |address: &SocketAddr| {
-            let process = self
-                .homes
-                .get(address::number(*address))
-                .and_then(|start| self.processes.get(*start)?.as_ref());
-            process.is_some_and(|process| {
-                process.roles().any(|role| role.address == *address && role.me.role.is_guest())
-            })
+        let guest_at = |address: SocketAddr| {
+            let process = self.processes.get(*self.homes.get(address::number(address))?)?.as_ref()?;
+            let mut roles = process.roles();
+            roles.find(|role| role.address == address && role.me.role.is_guest()).map(|role| role.me)
         };
-        run.addresses().filter(is_guest).try_for_each(|guest| sender.contacts.add(self.now, sender.me, guest))
+        let mut guests = run.addresses().filter_map(guest_at);
+        guests.try_for_each(|guest| sender.contacts.add(self.now, sender.me, guest))
     }
 
     /// A packet as it would be without a key.
