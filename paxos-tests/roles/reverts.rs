@@ -55,6 +55,18 @@ fn a_running_learner_stops_while_the_log_stays_behind_it() {
 }
 
 #[test]
+fn a_running_learner_stops_when_the_log_regrows_exactly_to_its_position() {
+    let script = |seed| {
+        format!(
+            "{} {SNAPSHOTS} client 31 submits 1 value; expect all delivered within 5s; pass 200ms; {REVERT} \
+             client 32 submits 1 value; expect clients done within 5s; pass 1s; {FOLLOWERS}",
+            cluster(seed)
+        )
+    };
+    sweep_and(2, script, |world| assert!(matches!(stops(world, Role::Learner)[..], [Stop::Conflict { .. }])));
+}
+
+#[test]
 fn both_stop_also_under_a_lower_ballot_than_they_have_heard() {
     let world = run(&format!(
         "{QUICK} {SEPARATE} {SNAPSHOTS} {ELECTIONS} client 31 submits 900 values at 20/s; pass 1s; {REVERT} {FOLLOWERS}"

@@ -454,6 +454,9 @@ impl Process for Learner {
                 }
                 if ballot >= self.reader.ballot() {
                     self.hears_end(body);
+                    if [body.decided_until.get(), body.proposed_until.get()] == [self.delivered_until(); 2] {
+                        self.learned.compare_with(ballot);
+                    }
                     self.attendance.hears_leader(now, packet.sender);
                 }
             }

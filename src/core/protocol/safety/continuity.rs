@@ -59,20 +59,26 @@ pub struct ContinuityCheck {
     /// The last delivered no-op, until it is compared. Another history may have values in its
     /// place.
     noop: Option<u64>,
-    /// The ballot of the batch that was delivered last, or waits.
+    /// The ballot that the learner has followed last.
     ballot: Option<Ballot>,
     is_waiting: bool,
     is_broken: bool,
 }
 
 impl ContinuityCheck {
-    /// Returns whether the next decided batch may be delivered now.
+    /// The order goes on in this ballot. A comparison begins if that is another one than before.
     #[inline]
-    pub fn admit(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>) -> bool {
+    pub fn follow(&mut self, ballot: Ballot) {
         if self.ballot.replace(ballot) != Some(ballot) {
             self.noop.take_if(|noop| self.last.is_some_and(|(last, _)| *noop < last));
             self.is_waiting = self.last.is_some() || self.noop.is_some();
         }
+    }
+
+    /// Returns whether the next decided batch may be delivered now.
+    #[inline]
+    pub fn admit(&mut self, instance: u64, ballot: Ballot, batch: Batch<'_>) -> bool {
+        self.follow(ballot);
         match self.is_waiting {
             true => {}
             false if batch.is_noop() => self.noop = Some(instance),

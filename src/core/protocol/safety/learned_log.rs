@@ -21,7 +21,7 @@ use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::{Nanos, Outbox, Setup, Stop};
 use core::ops::Range;
 use start::Start;
-use wire::{Batch, Body, Checkpoint, MemberList, Packet, flags};
+use wire::{Ballot, Batch, Body, Checkpoint, MemberList, Packet, flags};
 
 pub struct LearnedLog {
     log: LogFollower,
@@ -129,6 +129,11 @@ impl LearnedLog {
     pub fn take_batches(&mut self) -> impl Iterator<Item = (u64, Batch<'_>)> {
         let instances = self.copied.as_mut().map(core::mem::take).unwrap_or_default();
         instances.map(|instance| (instance, self.window.get(instance).expect("no packet came since").1))
+    }
+
+    /// The log of this leader ends where the learner stands, so no further batch would begin a comparison.
+    pub fn compare_with(&mut self, ballot: Ballot) {
+        self.continuity.follow(ballot);
     }
 
     /// A delivered instance that must be fetched again: see [`ContinuityCheck`].
