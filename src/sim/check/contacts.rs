@@ -62,8 +62,9 @@ mod tests {
     fn a_learner_that_greets_everybody_is_found() {
         let greets = |pause: Nanos| {
             let mut contacts = Contacts::default();
-            (0..100)
-                .try_for_each(|at| contacts.add(at as Nanos * pause, LEARNER, crate::address::numbered(at)))
+            (0..100).try_for_each(|id| {
+                contacts.add(Nanos::from(id) * pause, LEARNER, ProcessId { id, ..LEARNER })
+            })
         };
         assert!(greets(MS).is_err() && greets(100 * MS).is_ok());
     }
