@@ -189,7 +189,12 @@ impl World {
         let (own, current) = (acceptor.log_id(), self.checker.current().id);
         let elsewhere = current != 0 && own != current && !self.checker.is_suspended();
         let whole = acceptor.is_member() && acceptor.blind_until() == 0 && !elsewhere;
-        let lost = self.lacks_memory(role.me.id, acceptor.is_member(), whole);
+        // A voter that enters an epoch while it lags is blind below that, and has still forgotten nothing.
+        let only_lags = acceptor.blind_until() > 0
+            && !elsewhere
+            && self.storage.is_intact(role.me.id)
+            && role.driver.out.members().is_some_and(|list| list.begins == acceptor.blind_until());
+        let lost = !only_lags && self.lacks_memory(role.me.id, acceptor.is_member(), whole);
         self.budget.set(at, lost)
     }
 

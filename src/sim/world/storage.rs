@@ -62,6 +62,11 @@ impl Storage {
             .ok_or_else(|| Failure::Script(format!("acceptor {id} has no disk, or it runs")))
     }
 
+    /// Whether the disk of this acceptor holds all that it ever said.
+    pub fn is_intact(&self, id: u16) -> bool {
+        self.intact.contains(&id)
+    }
+
     /// The host of this acceptor is gone, with all its disks.
     pub fn forget(&mut self, id: u16) {
         self.disks.remove(&id);
