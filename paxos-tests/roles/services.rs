@@ -76,11 +76,12 @@ fn idle_replicas_write_nothing_however_little_the_acceptors_keep() {
 
 #[test]
 fn a_typed_replica_stops_at_a_command_of_a_later_release_and_never_at_garbage() {
+    // Only one call in 32 is a new command, so fewer calls would have none in some seeds.
     let script = |_| {
         format!(
             "{NODES}; services are typed; 3 replicas with request ids; {OPENING}; client 12 submits 200 values of 1200 bytes; \
              expect clients done within 60s; state machines have version 2; restart replica 1; \
-             expect replicas answer within 20s; replica 1 gets 150 calls; replicas get 100 calls; pass 2s; expect replicas answer within 20s; \
+             expect replicas answer within 20s; replica 1 gets 450 calls; replicas get 100 calls; pass 2s; expect replicas answer within 20s; \
              replica 1 upgrades; pass 4s; replicas get 10 calls; expect replicas answer within 20s"
         )
     };
