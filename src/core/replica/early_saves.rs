@@ -129,8 +129,8 @@ impl Replica {
         self.early.writing
     }
 
-    /// Whether a peer should get the early snapshot as the [offer](Replica::offer). It may have waited for that
-    /// capture already. The file is sent only once, so damage to it costs one attempt.
+    /// Whether a peer should get the early snapshot as the [offer](Replica::offer), so that it does not wait for
+    /// a second slow capture. The file is sent only once, because it may be damaged.
     pub fn offers_early_snapshot(&mut self) -> bool {
         self.early.spare.take().is_some_and(|last| Some(last) == self.offer())
     }

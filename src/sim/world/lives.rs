@@ -189,7 +189,7 @@ impl World {
         let (own, current) = (acceptor.log_id(), self.checker.current().id);
         let elsewhere = current != 0 && own != current && !self.checker.is_suspended();
         let whole = acceptor.is_member() && acceptor.blind_until() == 0 && !elsewhere;
-        // A voter that enters an epoch while it lags is blind below that, and has still forgotten nothing.
+        // A voter that lags when an epoch begins is blind to the earlier instances, but has forgotten nothing.
         let only_lags = acceptor.blind_until() > 0
             && !elsewhere
             && self.storage.is_intact(role.me.id)
