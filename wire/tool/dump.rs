@@ -51,7 +51,7 @@ pub enum DumpFormat {
     /// What `Display` of a [`wire::Packet`] prints, after the time and the addresses.
     #[default]
     Lines,
-    /// One object per line, see docs/reference/wire-json.md.
+    /// One object per line, see wire/tool/json.md.
     Json,
 }
 

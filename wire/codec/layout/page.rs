@@ -1,4 +1,4 @@
-//! docs/reference/packets.md, made from the declarations.
+//! wire/codec/packets.md, made from the declarations.
 
 use super::{Declared, Form, Parts, Struct, Tail, TailContent, plain};
 use crate::SessionStatus;
@@ -163,7 +163,7 @@ fn text(doc: &str) -> String {
 
 #[test]
 fn the_page_of_all_packets_is_what_the_code_says() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/packets.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../wire/codec/packets.md");
     let now = page();
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         std::fs::write(path, &now).unwrap();
@@ -171,6 +171,6 @@ fn the_page_of_all_packets_is_what_the_code_says() {
     let page = std::fs::read_to_string(path).unwrap_or_default();
     assert_eq!(
         now, page,
-        "docs/reference/packets.md is not of this code: UPDATE_GOLDEN=1 cargo test --workspace --test codec-units"
+        "wire/codec/packets.md is not of this code: UPDATE_GOLDEN=1 cargo test --workspace --test codec-units"
     );
 }

@@ -41,7 +41,7 @@ Examples:
   wire dump run.pcap
   wire dump a.pcap b.pcap --instance 7        what two hosts saw of one instance, by time
   wire dump run.pcap --kind 2a,2b --ballot 3.P1
-  wire dump run.pcap --json | jq .kind        the objects are described in docs/reference/wire-json.md
+  wire dump run.pcap --json | jq .kind        the objects are described in wire/tool/json.md
   tcpdump -i lo -U -w - udp | wire dump -     watch while it happens
   wire dump --follow run.pcap                 the same, from a file that another writes
   wire dump --live paxos.conf                 the same of the groups alone, without tcpdump and its rights

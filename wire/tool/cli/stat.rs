@@ -17,7 +17,7 @@ Examples:
   wire stat run.pcap
   wire stat traces/*.pcapng       also what each of them lacks of what the others show
   wire stat run.pcap --since 10 --until 20
-  wire stat run.pcap --json | jq .submit_to_ack_ns.p99    the object is described in docs/reference/wire-json.md";
+  wire stat run.pcap --json | jq .submit_to_ack_ns.p99    the object is described in wire/tool/json.md";
 
 #[derive(clap::Args)]
 #[command(after_help = AFTER_HELP)]

@@ -1,4 +1,4 @@
-//! Prints packets as JSON, one object per line. docs/reference/wire-json.md describes the objects.
+//! Prints packets as JSON, one object per line. wire/tool/json.md describes the objects.
 
 mod body;
 pub(crate) mod object;

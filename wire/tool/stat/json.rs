@@ -1,4 +1,4 @@
-//! Prints the counts as one JSON object. docs/reference/wire-json.md describes it.
+//! Prints the counts as one JSON object. wire/tool/json.md describes it.
 
 use super::hops::Distribution;
 use super::{Stat, repairs};

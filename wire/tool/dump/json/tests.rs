@@ -1,4 +1,4 @@
-//! What docs/reference/wire-json.md promises.
+//! What wire/tool/json.md promises.
 
 use crate::capture::samples::examples;
 use crate::capture::samples::{PcapFile, frame, packet, udp};
@@ -135,9 +135,8 @@ fn a_trace_tells_the_process_and_of_each_datagram_once_what_was_said() {
 /// The fields in the docs: every word in backquotes behind the first column, by the words in the
 /// first.
 fn documented() -> BTreeMap<String, BTreeSet<String>> {
-    let docs =
-        std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/wire-json.md"))
-            .expect("the docs");
+    let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wire/tool/json.md"))
+        .expect("the docs");
     let rows = docs.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let words = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<BTreeSet<_>>();
     let each =
