@@ -1,4 +1,4 @@
-# Three nodes and a gateway on one machine. docs/operate/kubernetes.md has the commands.
+# Three nodes and a gateway on one machine. docs/containers/README.md has the commands.
 name: paxos-nodes
 
 configs:

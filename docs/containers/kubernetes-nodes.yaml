@@ -1,4 +1,4 @@
-# manifest.sh generates this file from the chart. docs/operate/kubernetes.md says how to apply it.
+# manifest.sh generates this file from the chart. docs/containers/README.md says how to apply it.
 ---
 # Source: paxos/templates/nodes.yaml
 apiVersion: policy/v1

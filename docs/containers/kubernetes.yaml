@@ -1,4 +1,4 @@
-# Three acceptors, two proposers and a learner. docs/operate/kubernetes.md says how to update them.
+# Three acceptors, two proposers and a learner. docs/containers/README.md says how to update them.
 #   paxos keygen paxos.key && kubectl create secret generic paxos --from-file=paxos.key
 #   kubectl apply -f docs/containers/kubernetes.yaml
 # Replace the image `paxos` by the name under which you pushed the Containerfile's image.

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run_docker.sh [N [PROFILE]]: the Compose commands of docs/operate/kubernetes.md, under Docker. N values (1,000) go through the gateway.
+# run_docker.sh [N [PROFILE]]: the Compose commands of docs/containers/README.md, under Docker. N values (1,000) go through the gateway.
 # More follow while a container is killed, a network is disconnected, the nodes restart and a fourth one joins. Then a backup
 # is restored. After each step the gateway must return every value once and in order.
 # BUILD_IMAGE and BASE_IMAGE name the bases; base_images.sh makes them otherwise. The PROFILE demo builds without optimization.
@@ -42,7 +42,7 @@ arm
 
 # The guide edits the file, so it gets a copy.
 sed "s|context: ../..|context: $PWD|; s/^name: .*/name: $project/" docs/containers/compose-nodes.yaml >"$RESULTS/compose.yaml"
-guide=docs/operate/kubernetes.md
+guide=docs/containers/README.md
 adaptation="s/:7080/:$PAXOS_PORT/; s/name: restored/name: $project-restored/; s|=docs/.*yaml|=\$RESULTS/compose.yaml|; s/\$HOME/\$RESULTS/"
 
 paxos_tool() { docker compose exec -T gateway paxos "$@" </dev/null; }

@@ -314,7 +314,7 @@ manifest() {
     check_in node-0 "with the manifest of 0.4.0"
     for replicas in 5 3; do
         sed "s/replicas: 3/replicas: $replicas/" "$CHART/../kubernetes-nodes.yaml" >kubernetes-nodes.yaml
-        documented "Without Helm"
+        guide=$CHART/../README.md documented "Without Helm"
         expect_voters node-0 "$replicas"
         check_in node-0 "with today's manifest and $replicas pods"
     done
@@ -326,7 +326,7 @@ roles() {
     apply_first acceptor <"$CHART/../kubernetes.yaml"
     check_in acceptor-0 "with separate roles"
     kubectl delete --wait=false pvc data-acceptor-{0,1,2}
-    documented "Separate roles"
+    guide=$CHART/../README.md documented "Separate roles"
     [[ $(kubectl get pvc) != *Terminating* ]] || fail "the loop has not replaced all acceptors"
     kubectl delete pod learner-0
     check_in acceptor-0 "after each acceptor has lost its volume"

@@ -1,4 +1,4 @@
-"""docs/examples/table.py, and the recipe for SQLite in docs/program/c.md."""
+"""docs/examples/table.py, and the recipe for SQLite in docs/program/bytes.md."""
 
 import contextlib
 import json
@@ -176,7 +176,7 @@ def test_text_that_is_no_utf_8_has_a_digest():
 @pytest.mark.parametrize("statement", ["INSERT", "UPDATE", "COMMIT"])
 def test_the_recipe_of_the_manual_applies_each_command_once(config, statement, has_savepoint):
     """The first run dies just before this statement of its second command."""
-    page = (TABLE.parents[1] / "program/c.md").read_text()
+    page = (TABLE.parents[1] / "program/bytes.md").read_text()
     recipe = re.search(r"^class Notes.*?(?=^```)", page, re.M | re.S)[0]
     if has_savepoint:
         guarded = r'\1self.db.execute("SAVEPOINT note")\n\g<0>\1self.db.execute("RELEASE note")\n'
