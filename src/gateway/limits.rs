@@ -1,4 +1,4 @@
-//! Every bound of the gateway. `docs/reference/gateway.md` states them for users.
+//! Every bound of the gateway. `docs/operate/gateways.md` states them for users.
 //!
 //! If all of them are reached at once, they add up to 512 MiB at the default MTU:
 //!
