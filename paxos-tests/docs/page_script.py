@@ -10,13 +10,11 @@ import sys
 from pathlib import Path
 
 
-def pattern(command: str, output: str) -> str:
+def pattern(output: str) -> str:
     """`…` matches any part of a line, or any lines if it stands alone."""
     lines = []
     for line in output.splitlines():
         literal = re.sub(r"[][\\.*+?^$(){}|]", r"\\\g<0>", line)
-        if "will differ" in command:
-            literal = re.sub(r"\d+", "[0-9]+", literal)
         lines.append(".*" if line == "…" else literal.replace("…", "[^\n]*"))
     return "\n".join(lines)
 
@@ -34,7 +32,7 @@ def main() -> None:
             continue
         for exchange in re.split(r"(?m)^\$ ", block)[1:]:
             command, _, output = exchange.partition("\n")
-            print("shows", one_line(command), one_line(pattern(command, output)))
+            print("shows", one_line(command), one_line(pattern(output)))
 
 
 if __name__ == "__main__":

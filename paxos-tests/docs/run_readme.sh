@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# run_readme.sh DIR: runs the shell blocks of the README in one shell, and checks what their comments promise.
+# run_readme.sh DIR: runs the shell blocks of the README in one shell, and checks what the page promises.
 # It leaves out all.sh, which calls this script, and `cargo run` starts the example that is already built.
 # Then it sends the README's HTTP request to `demo.sh --watch`.
 set -euo pipefail
@@ -15,7 +15,7 @@ cd "$RESULTS"
 ln -s "$root"/{scripts,paxos.conf,target} .
 # shellcheck disable=SC2016 # Markdown, not a command substitution
 sed -n '/^```sh$/,/^```$/p' "$root/README.md" |
-    sed -E '/^(```|paxos-tests\/all.sh )/d; s#^cargo run --example #target/debug/examples/#p' >commands
+    sed -E '/^(```|paxos-tests\/all.sh$)/d; s#^cargo run --example #target/debug/examples/#p' >commands
 echo wait >>commands
 setsid -- timeout "$time_limit" "$BASH" -euo pipefail commands >printed 2>logs/commands.log 8<&- &
 groups+=("$!")

@@ -52,6 +52,7 @@ python3 -B "$here/page_script.py" "$root/docs/start/tutorial.md" | sed -E '
     /^shows .*v1.ready/a curl -fsS localhost:7080 -o page.html; grep -q id=.findings page.html
     /^paxos -q backup /i highest counts >before-backup
     /^paxos -q backup /a highest counts >after-backup; counting_continues counts
+    /^shows .*restored/s/[0-9]+$/"[0-9]+"/
     /^shows .*restored/a counting_continues restored' >"$RESULTS/commands"
 (($(grep -c counting_continues "$RESULTS/commands") == 3)) || fail "the page lacks a step that this script checks"
 PATH=$RESULTS/bin:$PATH setsid -- timeout "$time_limit" env -C "$RESULTS/repository" \

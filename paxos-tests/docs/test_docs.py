@@ -55,6 +55,15 @@ def command_lines(page):
     return [call.split() for call in calls]
 
 
+def pasted_lines(page):
+    """The lines that a reader may paste into a shell, without here-documents and quoted text."""
+    lines = re.findall(r"(?m)^ {4,}(\S.*)", prose(page))
+    for kind, block in re.findall(r"(?ms)^```(sh|console)\n(.*?)^```$", page.read_text()):
+        commands = block if kind == "sh" else "\n".join(re.findall(r"(?m)^\$ (.*)", block))
+        lines += re.sub(r"(?ms)(<<'?(\w+)[^\n]*)\n.*?^\2$", r"\1", commands).splitlines()
+    return [re.sub(r"'[^']*'|\"[^\"!]*\"", "''", line) for line in lines]
+
+
 class Docs(unittest.TestCase):
     maxDiff = None
 
@@ -80,6 +89,17 @@ class Docs(unittest.TestCase):
     def test_the_index_lists_every_page(self):
         index = ROOT / "docs/README.md"
         self.assertFalse(set(files("docs/*.md")) - {index} - {path for path, _ in links(index)})
+
+    def test_the_first_pages_can_be_pasted_into_zsh(self):
+        # At its prompt zsh knows no comments, `jobs -p` prints whole lines, and `?` in a URL must match a file.
+        # It also takes the `!` of `($!)` and `"$!"` for a reference to its history.
+        wrong = [
+            f"{page.relative_to(ROOT)}: {line}"
+            for page in files("README.md", "docs/start/*.md")
+            for line in pasted_lines(page)
+            if re.search(r'(^|\s)#|jobs -p|\w\?\w|\$![)"]', line)
+        ]
+        self.assertFalse(wrong)
 
     def test_the_dependency_picture_matches_cargo_tree(self):
         page = (ROOT / "docs/internals/architecture.md").read_text()
