@@ -1,6 +1,12 @@
 # shellcheck shell=bash
 # The build that all tests share. Sourced, never run. It has debug assertions, and goes into target/debug.
 
+# This comes first, because the Bash of macOS fails on what follows, with messages that hide the cause.
+if [[ $OSTYPE != linux* ]]; then
+    echo "${0##*/}: the test scripts need Linux; on this system, try scripts/demo.sh" >&2
+    exit 2
+fi
+
 workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
 # Each command selects the whole workspace, as `cargo test --workspace` does, so no crate is compiled twice.
 shared_build=(--workspace --target-dir "$workspace/target")
