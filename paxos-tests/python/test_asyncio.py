@@ -149,6 +149,26 @@ def test_tasks_that_wake_together_keep_their_contexts_and_can_end_each_other(nod
     assert results == [0, ("why",), SystemExit, 3, SystemExit, 5]
 
 
+def test_tasks_can_run_the_loop_again_after_a_call(program):
+    # nest_asyncio patches asyncio for good, so it gets a process of its own.
+    process = program("""
+        import asyncio, nest_asyncio
+        nest_asyncio.apply()
+        async def nest(depth):
+            await replica.acall(b"", LONG)
+            if depth:
+                asyncio.run(nest(depth - 1))
+        async def main():
+            await asyncio.gather(*(nest(2) for _ in range(3)))
+            print(await replica.aread(value, LONG))
+        with paxos.Node(conf, 1, "data") as node:
+            replica = node.replica(Counter())
+            asyncio.run(main())
+    """)
+    printed, errors = process.communicate(timeout=LONG)
+    assert printed == "9\n" and "Traceback" not in errors, errors[:2000]
+
+
 def test_a_task_that_has_cancelled_itself_does_not_wait(silent):
     async def main():
         with paxos.Replica(silent, 2, "replica", Counter()) as replica:

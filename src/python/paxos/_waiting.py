@@ -175,8 +175,10 @@ class _Waker:
             sleep.wake()
 
     def _read_inbox(self) -> None:
+        # No task may run in here. It could run the loop again, as nest_asyncio allows, and the loop
+        # cannot call a reader that is still running.
         self._due += self.inbox.take()
-        self._resume_due()
+        self.loop.call_soon(self._resume_due)
 
     def _resume_due(self) -> None:
         due, is_debugging = self._due, self.loop.get_debug()
