@@ -1,5 +1,6 @@
 """A service is described alike on every version of Python. interpreters.sh runs this on several."""
 
+import argparse
 import collections
 import dataclasses
 import datetime
@@ -7,10 +8,13 @@ import json
 import sys
 import time
 import types
+import typing
 import uuid
-from typing import Optional, TypeVar
+from typing import Annotated, Generic, Literal, Optional, TypeVar, Union
 
 import paxos
+import pydantic
+import pytest
 from paxos._code import is_constant, uses_of
 from paxos.testing import Fixture
 from test_models import store_of
@@ -64,6 +68,58 @@ class Printer:
     exec(("" if sys.version_info >= (3, 14) else "from __future__ import annotations") + source, vars(module))
     assert Fixture(module.Shop()).service.order(2) == module.Receipt(2)
     assert shape_of(module.Shop())["attributes"].keys() == {"missing", "Receipt", "Receipt.count"}
+
+
+@dataclasses.dataclass
+class Tree:
+    children: list["Tree"]
+    by_kind: Optional[dict[str, tuple["Tree", Literal["Tree"]]]] = None  # noqa: UP045
+    sizes: Annotated[list["pydantic.PositiveInt"], "in cm"] = dataclasses.field(default_factory=list)
+
+
+def test_a_quoted_name_within_a_container_is_resolved():
+    class Forest(paxos.Service):
+        trees: list["Tree"] = []
+        unknown: list["OnlyForTypeCheckers"] = []  # noqa: F821
+
+        @paxos.command
+        def first(self, trees: list["Tree"]) -> Tree:
+            return trees[0]
+
+    forest, tree = Fixture(Forest()).service, Tree([Tree([])], {"a": (Tree([], sizes=[1]), "Tree")})
+    assert forest.first([tree]) == tree
+    with pytest.raises(paxos.Malformed, match="greater than 0"):
+        forest.first([Tree([], sizes=[0])])
+    assert shape_of(Forest())["attributes"]["trees"]["type"] == ["list", ["Tree"]]
+
+
+@dataclasses.dataclass
+class Page(Generic[T]):
+    items: list[T]
+
+
+Nested = Union[int, list["Nested"]]  # noqa: UP007
+
+
+@pytest.mark.parametrize(
+    ("hint", "reason"),
+    [
+        (Page[int], "Page.items: .* type variable T, because .* generic class"),
+        (dict[datetime.date, int], "because a key must be"),
+        (collections.deque[int], "use a list"),
+        (collections.abc.Iterable[int], "use a list"),
+        (list["Nested"], "hold Nested, because it is an alias that contains itself"),
+        (typing.Final[int], "; use a type from"),
+        (argparse.Namespace, "use a dataclass"),
+    ],
+)
+def test_a_refused_type_gets_its_true_reason(hint, reason):
+    @dataclasses.dataclass
+    class Order:
+        value: hint
+
+    with pytest.raises(paxos.Malformed, match=reason):
+        Fixture(store_of(Order)).service.add(Order(Page([1])))
 
 
 def test_bytecode_shows_what_an_upgrade_overwrites():

@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import collections.abc
 import enum
+import functools
 import inspect
 import sys
+import types
 import typing
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
@@ -107,9 +109,23 @@ def parse_type(declared: Any, *extras: object) -> Type:
     return Type(form, declared, hint, origin, tuple(map(parse_type, arguments)), (*metadata, *extras))
 
 
+def type_hints(
+    annotated: Any, names: dict[str, Any] | None = None, *, extras: bool = False
+) -> dict[str, Any]:
+    """Resolves the annotations of a class or a function. `names` hide those of its module.
+
+    Before 3.11, Python itself leaves the string in `list["Tree"]` as it is.
+    """
+    hints = typing.get_type_hints(annotated, localns=names, include_extras=extras)
+    if sys.version_info < (3, 11):
+        for name, hint in hints.items():
+            hints[name] = _unquote(hint, functools.partial(_evaluate, annotated, name, names, extras))
+    return hints
+
+
 def function_hints(function: Callable[..., Any]) -> dict[str, Any]:
     """A default of None makes a type optional, which Python itself did before 3.11."""
-    hints = typing.get_type_hints(function)
+    hints = type_hints(function)
     for name, parameter in signature(function).parameters.items():
         hint = hints.get(name, Any)
         if parameter.default is None and hint not in (Any, object) and not is_optional(hint):
@@ -119,7 +135,7 @@ def function_hints(function: Callable[..., Any]) -> dict[str, Any]:
 
 def declared_hints(annotated: Any) -> dict[str, Any]:
     """Keeps `Annotated`."""
-    return typing.get_type_hints(annotated, include_extras=True)
+    return type_hints(annotated, extras=True)
 
 
 def is_optional(hint: Any) -> bool:
@@ -145,6 +161,34 @@ def qualifier(hint: object) -> str | None:
     return name if name in ("Required", "NotRequired", "ReadOnly") else None
 
 
+def _unquote(hint: Any, evaluate: Callable[[str], Any], within: tuple[str, ...] = ()) -> Any:
+    """A string stays if it names nothing, or an alias that contains it. The state may have such a type."""
+    if isinstance(hint, str) and hint not in within:
+        try:
+            return _unquote(evaluate(hint), evaluate, (*within, hint))
+        except (NameError, TypeError, AttributeError, SyntaxError):
+            return hint
+    if (origin := typing.get_origin(hint)) in (None, typing.Literal):
+        return hint
+    arguments = getattr(hint, "__args__", ())
+    if (parts := tuple(_unquote(one, evaluate, within) for one in arguments)) == arguments:
+        return hint
+    if isinstance(hint, types.GenericAlias):
+        return types.GenericAlias(origin, parts)
+    return typing.Union[parts] if _is_union(hint) else hint.copy_with(parts)  # noqa: UP007 - It is no annotation.
+
+
+def _evaluate(annotated: Any, name: str, names: dict[str, Any] | None, extras: bool, text: str) -> Any:
+    """Resolves a string within the annotation of `name`, in the module that has written it."""
+    if isinstance(annotated, type):
+        owner = next(one for one in annotated.__mro__ if name in own_annotations(one))
+        scope = {**vars(owner), **getattr(sys.modules.get(owner.__module__), "__dict__", {})}
+    else:
+        scope = getattr(inspect.unwrap(annotated), "__globals__", {})
+    holder: Any = types.SimpleNamespace(__annotations__={name: text})
+    return typing.get_type_hints(holder, scope, names, include_extras=extras)[name]
+
+
 def _is_union(hint: Any) -> bool:
     origin = typing.get_origin(hint)
     return origin is typing.Union or getattr(origin, "__name__", None) == "UnionType"
@@ -155,12 +199,12 @@ def _wrapped(hint: Any) -> Any:
     origin = typing.get_origin(hint)
     if origin is typing.Annotated or qualifier(hint) is not None:
         return typing.get_args(hint)[0]
-    if _is_alias(alias := origin or hint):
+    if is_alias(alias := origin or hint):
         return _expand(alias, typing.get_args(hint)) if _is_finite(alias, ()) else hint
     return getattr(hint, "__supertype__", hint)
 
 
-def _is_alias(hint: object) -> bool:
+def is_alias(hint: object) -> bool:
     return type(hint).__name__ == "TypeAliasType"
 
 
@@ -176,7 +220,7 @@ def _expand(alias: Any, arguments: tuple[Any, ...]) -> Any:
 def _is_finite(hint: Any, within: tuple[object, ...]) -> bool:
     if not all(_is_finite(one, within) for one in typing.get_args(hint)):
         return False
-    if not _is_alias(alias := typing.get_origin(hint) or hint):
+    if not is_alias(alias := typing.get_origin(hint) or hint):
         return True
     try:
         return alias not in within and _is_finite(alias.__value__, (*within, alias))

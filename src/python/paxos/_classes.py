@@ -12,7 +12,15 @@ import typing
 from collections.abc import Callable, Iterable
 from typing import Any, Optional
 
-from ._annotations import Type, declared_hints, function_hints, own_annotations, parse_type, qualifier
+from ._annotations import (
+    Type,
+    declared_hints,
+    function_hints,
+    own_annotations,
+    parse_type,
+    qualifier,
+    type_hints,
+)
 from ._code import is_constant
 from ._models import is_field, is_model, is_validated, model_fields
 
@@ -51,7 +59,7 @@ def resolve_types(annotated: Any) -> dict[str, Type]:
     """Takes a class or a function. The types lack `Annotated`, except within the fields of a model."""
     if is_model(annotated):
         return {name: parse_type(field.annotation) for name, field in model_fields(annotated).items()}
-    hints = typing.get_type_hints(annotated) if isinstance(annotated, type) else function_hints(annotated)
+    hints = type_hints(annotated) if isinstance(annotated, type) else function_hints(annotated)
     return {name: parse_type(hint) for name, hint in hints.items()}
 
 

@@ -23,7 +23,7 @@ import uuid
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
-from . import _grammar, _models, _posts, _unset
+from . import _grammar, _models, _posts, _refusals, _unset
 from ._annotations import ANY, Form, Type
 from ._classes import (
     declarations,
@@ -200,7 +200,7 @@ def converter(node: Type, *, to_json: bool, is_reply: bool = False) -> Converter
 
 
 def _named_converter(node: Type, to_json: bool, is_reply: bool) -> Converter:
-    hint, origin = node.hint, type(None) if node.hint is None else node.origin  # as in tuple[int, None]
+    origin = type(None) if node.hint is None else node.origin  # as in tuple[int, None]
     if origin in (type(None), bool, int, str):
         return lambda value: value if type(value) is origin else _expect(origin, value)
     if origin is float:
@@ -217,15 +217,7 @@ def _named_converter(node: Type, to_json: bool, is_reply: bool) -> Converter:
         return functools.partial(write_record if to_json else _record, origin, is_reply)
     if is_typed_dict(origin):
         return functools.partial(_write_typed_dict if to_json else _record, origin, is_reply)
-    if obstacle := _models.find_obstacle(origin):
-        raise TypeError(obstacle)
-    if hasattr(origin, _models.SCHEMA_HOOK):
-        if origin.__name__ == "Json":
-            raise TypeError("Json needs the type of its content, as in Json[Any]")
-        raise TypeError(
-            f"JSON cannot hold {origin.__name__}; use a plain type, such as str, with a validator"
-        )
-    raise TypeError(f"JSON cannot hold {hint}; use a dataclass, or a type from docs/reference/libraries.md")
+    raise TypeError(_refusals.explain(node))
 
 
 def convert_fields(converters: Mapping[str, Converter], fields: dict[str, Any]) -> dict[str, Any]:

@@ -5,11 +5,10 @@ from __future__ import annotations
 import inspect
 import json
 import sys
-import typing
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from ._annotations import own_annotations, parse_type
+from ._annotations import own_annotations, parse_type, type_hints
 from ._classes import cached_properties, find_classes
 from ._code import functions_in, helpers_of, method_annotations, uses_of
 from ._command_shape import describe_commands
@@ -145,7 +144,7 @@ def _own_hints(kind: type) -> dict[str, Any]:
     for name, annotation in {**method_annotations(kind), **own_annotations(kind)}.items():
         holder = type("Holder", (), {"__annotations__": {name: annotation}, "__module__": kind.__module__})
         try:
-            hints[name] = typing.get_type_hints(holder, localns=dict(vars(kind)))[name]
+            hints[name] = type_hints(holder, dict(vars(kind)))[name]
         except (NameError, TypeError, AttributeError, SyntaxError):
             hints[name] = Any
     return hints
