@@ -2,6 +2,7 @@
 
 import paxos
 from paxos.locks import Holder, Locks
+from paxos.remote import Remote
 from paxos.testing import Fixture
 from typing_extensions import assert_type
 
@@ -13,3 +14,11 @@ async def reads_keep_their_types(node: paxos.Node, untyped: paxos.Replica) -> No
     assert_type(node.replica(Locks()).read_with_event_id(lambda locks: locks.last_token), tuple[int, str])
     assert_type(Fixture(Locks()).service.acquire("door", "ada", 30), int)
     untyped.read(lambda machine: machine.anything)
+
+
+async def remote_calls_keep_their_types(remote: Remote) -> None:
+    locks = remote.service(Locks)
+    assert_type(locks.acquire("door", "ada", 30), int)
+    assert_type(await locks.held.using(timeout=5).acall(prefix="d"), dict[str, Holder])
+    locks.acquire("door", "ada", "long")  # type: ignore[arg-type]
+    await locks.acquire.using(request_id="key").acall("door")  # type: ignore[call-arg]

@@ -107,6 +107,10 @@ class Method:
         parameters = list(_annotations.signature(function).parameters.values())[1:]
         self.signature = inspect.Signature(parameters)
         self.required = {one.name for one in parameters if one.default is one.empty}
+        self._positional = sum(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
+        self.has_named_arguments = all(
+            one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters
+        )
         self.raised: set[type[Rejected]] = set()
         """The classes with which the method has refused in this process."""
 
@@ -147,6 +151,15 @@ class Method:
 
         return Converters({name: of(name) for name in self._declarations}, of("return"))
 
+    def bind(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> dict[str, Any]:
+        """Names all arguments. A default goes into the log, so that a replay does not depend on a later
+        release's."""
+        if not keywords and len(arguments) == self._positional == len(self.signature.parameters):
+            return dict(zip(self.signature.parameters, arguments))  # noqa: B905 - Python 3.9 lacks `strict`
+        bound = self.signature.bind(*arguments, **keywords)
+        bound.apply_defaults()
+        return bound.arguments
+
     def decode_arguments(self, plain: object) -> dict[str, Any]:
         if not isinstance(plain, dict):
             raise TypeError("its arguments must be an object")
@@ -158,6 +171,13 @@ class Method:
             if _models.is_field(self.signature.parameters[name].default):
                 raise TypeError(f"{name} is missing")
         return check_fields(self.readers.arguments, checks, plain)
+
+    def read_result(self, plain: object) -> Any:
+        read = self.readers.result
+        try:
+            return read(plain)
+        except MISMATCH:  # The value may have passed the door of another release, or at another time.
+            return under(Rules.JUDGED, read, plain)
 
     def run(self, service: Service, arguments: dict[str, Any], *, is_public: bool = False) -> bytes:
         try:
@@ -202,7 +222,7 @@ class Query(Method):
             try:
                 bound.arguments.update(convert_fields(validators, given))
             except MISMATCH as error:
-                raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+                raise failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
             arguments, keywords = bound.args, bound.kwargs
         return service._keeper_.querying(self.function, service, *arguments, **keywords)
 
@@ -230,10 +250,8 @@ def _query_validator(node: Type, check: Converter | None) -> Converter:
 class Command(Method):
     def __init__(self, function: Callable[..., Any]) -> None:
         super().__init__(function)
-        parameters = self.signature.parameters.values()
-        if any(one.kind not in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters):
+        if not self.has_named_arguments:
             raise TypeError(f"the log names each argument, so {self.name}() can have no *args, **kwargs or /")
-        self._positional = sum(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
 
     def __get__(self, service: Service | None, owner: type[Service]) -> UnboundCommand | BoundCommand:
         return UnboundCommand(self, owner) if service is None else BoundCommand(self, service)
@@ -249,17 +267,8 @@ class Command(Method):
         try:  # A plain client passes no door.
             under(Rules.DOOR, decode, "command", {self.name: self}, data, service_name)
         except MISMATCH as error:
-            raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+            raise failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
         return data
-
-    def bind(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> dict[str, Any]:
-        """Names all arguments. A default goes into the log, so that a replay does not depend on a later
-        release's."""
-        if not keywords and len(arguments) == self._positional == len(self.signature.parameters):
-            return dict(zip(self.signature.parameters, arguments))  # noqa: B905 - Python 3.9 lacks `strict`
-        bound = self.signature.bind(*arguments, **keywords)
-        bound.apply_defaults()
-        return bound.arguments
 
     def encode_without(
         self,
@@ -284,7 +293,7 @@ class Command(Method):
             plain = {self.name: arguments} if converters else self.name
             data = dump(plain if service_name is None else [service_name, plain])
         except MISMATCH as error:
-            raise _failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+            raise failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
         if survey and survey.may_differ:
             unset = _unset.find_paths(arguments) if survey.has_models else ()
             reason = f"{kept[0]}: a second validation would change it again" if kept else ""
@@ -297,23 +306,16 @@ class Command(Method):
         try:
             (kind, content), *details = dict(json.loads(reply)).items()
             if kind == "ok":
-                return self._read_result(content)
+                return self.read_result(content)
         except MISMATCH as error:
-            raise _failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
+            raise failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
         if kind == "unencodable":
-            raise _failed(Malformed(f"the reply cannot be encoded: {content}"), Outcome.APPLIED)
+            raise failed(Malformed(f"the reply cannot be encoded: {content}"), Outcome.APPLIED)
         code, data = map(dict(details).get, ("code", "data"))
         # An error in a variable would form a cycle with its traceback, and keep the callers' leases alive.
         if kind == "rejected":
-            raise _failed(rejected(content, code, data, self.raised), Outcome.REFUSED)
-        raise _failed(Malformed(content), Outcome.REFUSED)
-
-    def _read_result(self, plain: object) -> Any:
-        read = self.readers.result
-        try:
-            return read(plain)
-        except MISMATCH:  # The value may have passed the door of another release, or at another time.
-            return under(Rules.JUDGED, read, plain)
+            raise failed(rejected(content, code, data, self.raised), Outcome.REFUSED)
+        raise failed(Malformed(content), Outcome.REFUSED)
 
     def redact(self, reply: bytes) -> bytes:
         """Returns the reply of a success without the fields that its classes exclude."""
@@ -397,7 +399,7 @@ class BoundCommand(_Bound[Command]):
         data = command.encode_without(new, service.service_name, named, door.surveys.get(command.name))
         has_door = "apply" not in service._keeper_.release.overridden
         if not has_door and (call := LAST_CALL.get()) and call.data is data and call.refusal:
-            raise _failed(Malformed(f"{command.name}(): {call.refusal}"), Outcome.NOT_SUBMITTED)
+            raise failed(Malformed(f"{command.name}(): {call.refusal}"), Outcome.NOT_SUBMITTED)
         door.own = data
         return data
 
@@ -482,6 +484,6 @@ def refuse_deferred(result: object, name: str) -> None:
         raise TypeError(f"{name}() returned a coroutine, which nothing awaits; make it a plain function")
 
 
-def _failed(error: Error, outcome: Outcome) -> Error:
+def failed(error: Error, outcome: Outcome) -> Error:
     error.outcome = outcome
     return error

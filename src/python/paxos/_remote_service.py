@@ -1,0 +1,223 @@
+"""Calls the commands and queries of a service's class through gateways. Remote.service() makes the object."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import json
+import math
+import os
+import re
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Any, NoReturn
+
+from . import _unset
+from ._commands import Command, Method, failed
+from ._errors import (
+    Error,
+    IdReused,
+    Malformed,
+    Outcome,
+    TimedOut,
+    TooLong,
+    TooOld,
+    Unsupported,
+    rejected,
+)
+from ._messages import MISMATCH, Rules, convert_fields, dump, under, with_tags
+from ._service import Service
+from ._values import RequestId, to_bytes
+from ._waiting import deadline_after
+from .remote import OutcomeUnknown, Refused, Remote, Unavailable, _Request, _to_bytes
+
+if TYPE_CHECKING:
+    from typing_extensions import Self
+
+    from ._commands import RequestKey
+
+THREADS = 32
+"""The most calls from asyncio that one object has in flight. Each takes a thread and a connection."""
+
+_HEADER_KEY = re.compile(rb'(?![ "])[^\x00-\x1f\x7f]{1,255}(?<! )')
+"""A key that a gateway reads unchanged from a header."""
+_ERRORS: dict[str | None, tuple[type[Error], Outcome]] = {
+    "malformed": (Malformed, Outcome.REFUSED),
+    "service-failed": (Malformed, Outcome.APPLIED),
+    "too-large": (TooLong, Outcome.NOT_SUBMITTED),
+    "key-too-old": (TooOld, Outcome.REFUSED),
+    "key-reused": (IdReused, Outcome.REFUSED),
+    "unsupported": (Unsupported, Outcome.REFUSED),
+}
+"""What a command in the process raises where a gateway answers with this code."""
+
+
+class RemoteService:
+    """Has one RemoteMethod for each command and query of the class, and nothing else of it."""
+
+    # The last underscore keeps these names apart from those of the service's methods.
+    _remote_: Remote
+    _class_: type[Service]
+
+    def __init__(self, remote: Remote, cls: type[Service]) -> None:
+        if not (isinstance(cls, type) and issubclass(cls, Service)):
+            raise TypeError(f"expected a subclass of paxos.Service, and no instance of it, but got {cls!r}")
+        for command in cls._commands.values():
+            _ = command.writers, command.readers  # A mistake in a type shows now, as it does in a replica.
+        threads = _Threads()
+        vars(self).update(_remote_=remote, _class_=cls)
+        for name, method in {**cls._commands, **cls._queries}.items():
+            vars(self)[name] = RemoteMethod(method, cls, remote, threads)
+
+    def __getattr__(self, name: str) -> NoReturn:
+        if name.startswith("__"):  # `copy` asks for such names before the object has its class.
+            raise AttributeError(name)
+        raise AttributeError(
+            f"{self._class_.__name__} has no command or query `{name}`. Only those work through gateways, "
+            "because the state and the replica are in another process"
+        )
+
+    def __setattr__(self, name: str, value: object) -> None:
+        """A test may replace a method. Any other assignment would seem to change the state."""
+        if name not in self._class_._commands and name not in self._class_._queries:
+            self.__getattr__(name)
+        super().__setattr__(name, value)
+
+    def __repr__(self) -> str:
+        return f"<{self._class_.__name__} at {', '.join(url.netloc for url in self._remote_._gateways)}>"
+
+
+class RemoteMethod:
+    """A command or a query, with the interface of `Replicated`."""
+
+    def __init__(self, method: Method, owner: type[Service], remote: Remote, threads: _Threads) -> None:
+        self._method, self._owner, self._remote, self._threads = method, owner, remote, threads
+        self._is_command, self.__doc__ = isinstance(method, Command), method.__doc__
+        self._timeout = remote._timeout
+        self._key: bytes | None = None
+
+    def __call__(self, /, *arguments: object, **keywords: object) -> Any:
+        return self._decode(self._post(self._prepare(arguments, keywords)))
+
+    async def acall(self, /, *arguments: object, **keywords: object) -> Any:
+        """The same for asyncio. Cancelling it ends the retries, but a try in flight may still be applied."""
+        request = self._prepare(arguments, keywords)
+        work = self._threads.pool().submit(self._post, request)
+        reply = asyncio.wrap_future(work)
+        try:
+            # A running call keeps its deadline by itself. This timeout is for one that waits for a thread.
+            await asyncio.wait([reply], timeout=None if self._timeout == math.inf else self._timeout)
+            if work.cancel():
+                cause = f"it has waited behind {THREADS} other calls"
+                raise self._unanswered(cause, Outcome.NOT_SUBMITTED)
+            return self._decode(await reply)
+        finally:
+            reply.cancel()
+            request.deadline = 0
+
+    def using(self, *, timeout: float | None = None, request_id: RequestKey | None = None) -> Self:
+        """Returns this method with a timeout, or with a request id or key that makes a retry safe."""
+        method = type(self)(self._method, self._owner, self._remote, self._threads)
+        method._timeout = self._timeout if timeout is None else timeout
+        method._key = self._key if request_id is None else _header_key(request_id)
+        return method
+
+    def encode(self, /, *arguments: object, **keywords: object) -> bytes:
+        """Returns the command as the log holds it, for a Client or a simulation."""
+        data: bytes = getattr(self._owner, self._method.name).encode(*arguments, **keywords)
+        return data
+
+    def _prepare(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> _Request:
+        method, remote = self._method, self._remote
+        if not method.has_named_arguments:
+            raise TypeError(f"HTTP names each argument, so {method.name}() can have no *args, **kwargs or /")
+        body = _encode_post(method, method.bind(arguments, keywords))
+        token = remote._write if self._is_command else remote._read
+        headers = {**token, "Content-Type": "application/json"}
+        if self._is_command:  # http.client sends each character as one byte.
+            headers["Idempotency-Key"] = self._key.decode("latin-1") if self._key else str(uuid.uuid4())
+        path = "/v1/commands" if self._is_command else "/v1/queries"
+        request = _Request(path, body, headers, deadline_after(self._timeout), remote._current)
+        request.has_effect = self._is_command
+        return request
+
+    def _post(self, request: _Request) -> bytes:
+        request.gateway = self._remote._current  # Others may have left a gateway while this call was queued.
+        try:
+            _to_bytes(request.body or b"")  # A gateway may hang up on a long body, and leave it in doubt.
+            return self._remote._post(request)
+        except Unavailable as error:
+            raise self._unanswered(error, Outcome.NOT_SUBMITTED) from None
+        except OutcomeUnknown as error:
+            raise self._unanswered(error, Outcome.UNKNOWN) from None
+        except Refused as refusal:
+            if refusal.code != "rejected" and refusal.code not in _ERRORS:
+                raise  # Only HTTP knows such a failure, as of a wrong token.
+            raise self._explain(refusal) from None
+
+    def _decode(self, reply: bytes) -> Any:
+        try:
+            return self._method.read_result(json.loads(reply))
+        except MISMATCH as error:
+            raise self._failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
+
+    def _explain(self, refusal: Refused) -> Error:
+        detail = refusal.problem["detail"]
+        if refusal.code == "rejected":
+            code, data = refusal.rejection_code, refusal.rejection_data
+            return self._failed(rejected(detail, code, data, self._method.raised), Outcome.REFUSED)
+        if not self._is_command and refusal.code == "service-failed":
+            return Error(f"{self._method.name}(): {detail}")
+        kind, outcome = _ERRORS[refusal.code]
+        return failed(kind(detail), outcome if self._is_command else Outcome.NOT_SUBMITTED)
+
+    def _unanswered(self, cause: object, outcome: Outcome) -> Error:
+        effect = ", which may still take effect" if outcome is Outcome.UNKNOWN else ", which had no effect"
+        text = f"no gateway has answered {self._method.name}(){effect if self._is_command else ''} ({cause})"
+        return self._failed(TimedOut(text), outcome)
+
+    def _failed(self, error: Error, outcome: Outcome) -> Error:
+        """A query has an outcome only if its arguments are refused."""
+        return failed(error, outcome) if self._is_command else error
+
+
+class _Threads:
+    """The threads in which calls from asyncio wait. The loop's own executor is small, and others need it."""
+
+    def __init__(self) -> None:
+        self._pools: dict[int, ThreadPoolExecutor] = {}
+        """By process, because a forked child lacks the threads of its parent."""
+
+    def pool(self) -> ThreadPoolExecutor:
+        process = os.getpid()
+        return self._pools.get(process) or self._pools.setdefault(
+            process, ThreadPoolExecutor(THREADS, "paxos remote")
+        )
+
+
+def _encode_post(method: Method, named: dict[str, Any]) -> bytes:
+    """The gateway adds the name of the service, and its replica's door judges the arguments."""
+    writers = method.writers.arguments
+    try:
+        plain = convert_fields(writers, named)
+        if _unset.find_paths(plain) and not _is_readable(method, plain):
+            plain = with_tags(convert_fields, writers, named)  # A tagged union needs an unset tag too.
+        return dump({method.name: plain} if writers else method.name)
+    except MISMATCH as error:
+        raise failed(Malformed(f"{method.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
+
+
+def _is_readable(method: Method, plain: dict[str, Any]) -> bool:
+    try:
+        under(Rules.DOOR, method.decode_arguments, json.loads(dump(plain)))
+    except MISMATCH:
+        return False
+    return True
+
+
+def _header_key(request_id: RequestKey) -> bytes:
+    """A gateway hashes the key as a local call does. A key that no header can carry travels as its hash."""
+    if isinstance(request_id, (str, uuid.UUID, RequestId)):
+        request_id = str(request_id).encode()
+    key = to_bytes(request_id)
+    return key if _HEADER_KEY.fullmatch(key) else hashlib.sha256(key).hexdigest().encode()
