@@ -9,7 +9,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Literal
+from typing import Literal, Optional, Union
 from unittest import mock
 
 import paxos
@@ -153,6 +153,30 @@ def test_the_differences_are_those_that_the_reference_lists(offices):
     with mock.patch.object(remote, "count", return_value=7):
         assert copy.copy(remote).count() == 7
     assert remote.count() == 0
+
+
+def test_a_worker_ignores_the_fields_that_a_later_release_has_added_to_a_result(node):
+    @dataclass
+    class Seat:
+        number: int
+
+    def release(ticket):
+        class Desk(paxos.Service):
+            @paxos.command
+            def nested(self) -> dict[str, list[tuple[int, Optional[ticket]]]]:  # noqa: UP045
+                return {"a": [(1, Ticket(2, "ada")), (3, None)]}
+
+            @paxos.query
+            def either(self) -> Union[ticket, Patch]:  # noqa: UP007
+                return Ticket(2, "ada")
+
+        return Desk
+
+    with served(node, release(Ticket)()) as url:
+        earlier = Remote(url).service(release(Seat))
+        assert earlier.nested() == {"a": [(1, Seat(2)), (3, None)]}
+        with pytest.raises(paxos.Malformed, match="the reply cannot be decoded"):
+            earlier.either()
 
 
 def test_any_request_id_makes_a_retry_safe(offices):

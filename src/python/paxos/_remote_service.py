@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import hashlib
 import json
 import math
@@ -13,6 +14,8 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from . import _unset
+from ._annotations import ANY, Form, Type
+from ._classes import has_fields
 from ._commands import Command, Method, failed
 from ._errors import (
     Error,
@@ -25,7 +28,7 @@ from ._errors import (
     Unsupported,
     rejected,
 )
-from ._messages import MISMATCH, Rules, convert_fields, dump, under, with_tags
+from ._messages import MISMATCH, Rules, convert_fields, dump, record_fields, under, with_tags
 from ._service import Service
 from ._values import RequestId, to_bytes
 from ._waiting import deadline_after
@@ -156,8 +159,11 @@ class RemoteMethod:
             raise self._explain(refusal) from None
 
     def _decode(self, reply: bytes) -> Any:
+        method = self._method
         try:
-            return self._method.read_result(json.loads(reply))
+            with contextlib.suppress(*MISMATCH):
+                return method.read_result(json.loads(reply))
+            return method.read_result(_known_part(method.types.get("return", ANY), json.loads(reply)))
         except MISMATCH as error:
             raise self._failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
 
@@ -213,6 +219,23 @@ def _is_readable(method: Method, plain: dict[str, Any]) -> bool:
     except MISMATCH:
         return False
     return True
+
+
+def _known_part(node: Type, plain: Any) -> Any:
+    """Returns a result without the fields that a later release has added, because workers outlast a deploy
+    of the replicas. The members of a union keep all fields, which tell them apart."""
+    if node.form is Form.UNION and len(node.members()) == 1:
+        return _known_part(node.members()[0], plain)
+    if isinstance(plain, list) and node.form is Form.ITEMS:
+        return [_known_part(node.contents()[0], one) for one in plain]
+    if isinstance(plain, list) and node.form is Form.ROW and len(plain) == len(node.parts):
+        return list(map(_known_part, node.parts, plain))
+    if isinstance(plain, dict) and node.form is Form.MAPPING:
+        return {key: _known_part(node.contents()[1], one) for key, one in plain.items()}
+    if isinstance(plain, dict) and has_fields(node.origin):
+        types = record_fields(node.origin, False, True).types
+        return {name: _known_part(types[name], one) for name, one in plain.items() if name in types}
+    return plain
 
 
 def _header_key(request_id: RequestKey) -> bytes:
