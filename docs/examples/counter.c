@@ -1,7 +1,9 @@
 /* A counter that has the same value on every node: ./counter ID paxos.conf
-   cc counter.c $(pkg-config --cflags --libs paxos) -o counter */
+   cc -pthread counter.c $(pkg-config --cflags --libs paxos) -o counter */
 
 #include <paxos.h>
+#include <pthread.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -30,8 +32,21 @@ static int apply(void *counter, const paxos_value *command, paxos_buffer *reply)
     return 0;
 }
 
+static sigset_t signals;
+
+/* Stopping saves the state, and ends a call that waits. */
+static void *stop_at_signal(void *replica) {
+    int number;
+    sigwait(&signals, &number);
+    paxos_replica_stop(replica);
+    return NULL;
+}
+
 int main(int count, char **arguments) {
     if (count != 3) return fprintf(stderr, "usage: counter ID paxos.conf\n"), 2;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTERM);
+    pthread_sigmask(SIG_BLOCK, &signals, NULL);
     long counter = 0;
     char directory[32];
     snprintf(directory, sizeof directory, "data-%s", arguments[1]);
@@ -41,12 +56,19 @@ int main(int count, char **arguments) {
     };
     paxos_node *node = paxos_node_open(arguments[2], atoi(arguments[1]), directory);
     paxos_replica *replica = node ? paxos_node_replica(node, &service) : NULL;
+    if (!replica) return fprintf(stderr, "%s\n", paxos_error()), 1;
+    pthread_t stopper;
+    pthread_create(&stopper, NULL, stop_at_signal, replica);
     paxos_bytes reply;
-    while (replica && paxos_call(replica, COUNT, 7, -1, &reply) == PAXOS_OK) {
+    while (paxos_call(replica, COUNT, 7, -1, &reply) == PAXOS_OK) {
         printf("%.*s\n", (int)reply.length, (const char *)reply.bytes);
         fflush(stdout);
         paxos_free(reply);
         sleep(1);
     }
-    return fprintf(stderr, "%s\n", paxos_error()), 1;
+    if (paxos_error_kind() != PAXOS_KIND_CLOSED) return fprintf(stderr, "%s\n", paxos_error()), 1;
+    pthread_join(stopper, NULL);
+    paxos_replica_close(replica);
+    paxos_node_close(node);
+    return 0;
 }

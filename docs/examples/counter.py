@@ -1,5 +1,6 @@
-"""A counter that has the same value on every node: python3 counter.py ID paxos.conf"""
+"""A counter that has the same value on every node: python3 counter.py [ID paxos.conf]"""
 
+import signal
 import sys
 import time
 
@@ -15,8 +16,13 @@ class Counter(paxos.Service):
         return self.value
 
 
-id, conf = sys.argv[1:]
-with paxos.Node(conf, int(id), f"data-{id}") as node:
+signal.signal(signal.SIGTERM, lambda *_: sys.exit())  # Leaving `with` saves the state.
+if len(sys.argv) == 1:
+    node = paxos.Node(paxos.Config.single_node(), 1, "counter-data")
+else:
+    id, conf = sys.argv[1:]
+    node = paxos.Node(conf, int(id), f"data-{id}")
+with node:
     counter = node.service(Counter())
     while True:
         print(counter.count(), flush=True)

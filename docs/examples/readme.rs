@@ -18,7 +18,7 @@ impl Service for Counter {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    let counter = Node::open(&Config::single_node(), 1, "data-1")?.service(Counter(0))?;
+    let counter = Node::open(&Config::single_node(), 1, "counter-demo")?.service(Counter(0))?;
     println!("{}", counter.execute(&1, Duration::from_secs(30))?);
     Ok(())
 }

@@ -1,7 +1,8 @@
 """page_script.py PAGE: prints the shell blocks of a page as a script.
 
 An `sh` block appears as it is. Each command of a `console` block becomes `shows COMMAND PATTERN`, where
-PATTERN is an extended regular expression for the output that the page shows.
+PATTERN is an extended regular expression for the output that the page shows. A `python` block whose first
+line is `# NAME.py` is written to that file.
 """
 
 import re
@@ -26,13 +27,15 @@ def one_line(text: str) -> str:
 
 def main() -> None:
     page = Path(sys.argv[1]).read_text(encoding="utf-8")
-    for kind, block in re.findall(r"(?ms)^```(sh|console)\n(.*?)^```$", page):
+    for kind, block in re.findall(r"(?ms)^```(sh|console|python)\n(.*?)^```$", page):
         if kind == "sh":
             print(block, end="")
-            continue
-        for exchange in re.split(r"(?m)^\$ ", block)[1:]:
-            command, _, output = exchange.partition("\n")
-            print("shows", one_line(command), one_line(pattern(output)))
+        elif kind == "console":
+            for exchange in re.split(r"(?m)^\$ ", block)[1:]:
+                command, _, output = exchange.partition("\n")
+                print("shows", one_line(command), one_line(pattern(output)))
+        elif file := re.match(r"# (\w+\.py)\n", block):
+            print(f"cat >{file[1]} <<'END'\n{block}END")
 
 
 if __name__ == "__main__":

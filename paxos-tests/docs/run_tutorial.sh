@@ -6,25 +6,22 @@ set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$here/../lib/run.sh"
+# shellcheck source-path=SCRIPTDIR source=../lib/page.sh
+. "$here/../lib/page.sh"
 usage='run_tutorial.sh DIR, where DIR holds the role scripts'
 root=$(dirname "$suite")
 built=${BUILT:-$root/target/debug}
 need_programs "$built"/{examples/counter,libpaxos_python.so}
 command -v curl >/dev/null || skip "curl is missing"
-required=1 # the tutorial uses the usual ports
 TIME_LIMIT=${TIME_LIMIT:-240}
 begin "$@" 1
 
-export HOME=$RESULTS/home PYTHONPATH=$RESULTS/python no_proxy='*'
+make_home
 unset PYTHONUNBUFFERED # with it `print` writes a number and its newline apart, and the lines of two counters can merge
-mkdir -p "$HOME" "$RESULTS"/{bin,repository/target}
-mount -t tmpfs home "$HOME"
-mkdir "$HOME/paxos-tutorial"
-ln -s "$(readlink -f "$paxos")" "$RESULTS/bin/paxos"
+mkdir -p "$HOME/paxos-tutorial" "$RESULTS/repository/target"
 ln -s "$root/docs" "$RESULTS/repository/docs"
 ln -s "$(readlink -f "$built")" "$RESULTS/repository/target/debug"
 ln -s "$HOME/paxos-tutorial/messages" "$RESULTS/logs/nodes.log"
-"$suite/python/assemble.sh" "$PYTHONPATH"
 
 # shellcheck disable=SC2317,SC2329 # the shell that follows the page calls these
 {
@@ -36,31 +33,24 @@ ln -s "$HOME/paxos-tutorial/messages" "$RESULTS/logs/nodes.log"
         before=$(highest "$1")
         until (($(highest "$1") > before + 3)); do sleep 0.2; done
     }
-
-    # shows COMMAND PATTERN
-    shows() {
-        until [[ $(eval "$1" 2>&1 | tee ~/../logs/shown.log) =~ ^$2$ ]]; do sleep 0.2; done
-    }
 }
-export -f highest counting_continues shows
+export -f highest counting_continues
 
 # A busy test machine pauses processes for longer than the `suspect` that `paxos init` writes, so the script raises it.
-python3 -B "$here/page_script.py" "$root/docs/start/tutorial.md" | sed -E '
-    /^(python3 -m venv|pip install|cargo build) /d
+page_commands start/tutorial.md | sed -E '
     /^paxos init /a sed -i "s/^suspect .*/suspect 2s/" paxos.conf
     /^shows .*"leader":"P2"/a counting_continues counts
     /^shows .*v1.ready/a curl -fsS localhost:7080 -o page.html; grep -q id=.findings page.html
     /^paxos -q backup /i highest counts >before-backup
     /^paxos -q backup /a highest counts >after-backup; counting_continues counts
     /^shows .*restored/s/[0-9]+$/"[0-9]+"/
-    /^shows .*restored/a counting_continues restored' >"$RESULTS/commands"
-(($(grep -c counting_continues "$RESULTS/commands") == 3)) || fail "the page lacks a step that this script checks"
-PATH=$RESULTS/bin:$PATH setsid -- timeout "$time_limit" env -C "$RESULTS/repository" \
-    "$BASH" -euv -o pipefail "$RESULTS/commands" >"$RESULTS/logs/commands.log" 2>&1 8<&- &
-groups+=("$!")
-wait "$!" || fail "a command failed, or never printed what the page shows"
+    /^shows .*restored/a counting_continues restored
+    / >in-rust /a shows "head -n 1 in-rust" "[0-9]+"; counting_continues in-rust' >"$RESULTS/commands"
+(($(grep -c counting_continues "$RESULTS/commands") == 4)) || fail "the page lacks a step that this script checks"
+follow_commands "$RESULTS/repository"
 
 cd "$HOME/paxos-tutorial"
+cat in-rust >>restored
 for file in counts restored; do
     [[ -z $(sort -n $file | uniq -d) ]] || fail "a number came twice in $file"
 done

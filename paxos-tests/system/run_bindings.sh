@@ -24,7 +24,7 @@ examples=$root/docs/examples
 cp -- "$examples/counter.py" "$examples/counter.c" "$examples/table.py" "$RESULTS" # not from the source tree
 cd "$RESULTS"
 read -ra flags <<<"$(pkg-config --cflags --libs paxos)"
-cc -Wall -Wextra -Werror counter.c "${flags[@]}" -o counter
+cc -Wall -Wextra -Werror -pthread counter.c "${flags[@]}" -o counter
 
 "$built/paxos" init --dir nodes 127.0.0.1:7100 127.0.0.1:7102 127.0.0.1:7104 >logs/init.log
 # shellcheck disable=SC2317 # `await` calls it
@@ -37,13 +37,22 @@ for command in "./counter 1" "python3 counter.py 2" "./counter 3"; do
 done
 trap 'kill "${counters[@]}" 2>/dev/null; clean_up' EXIT
 await counted
-kill "${counters[@]}"
-wait "${counters[@]}" 2>/dev/null || true
+for counter in "${counters[@]}"; do # The last one has no majority any more.
+    kill "$counter"
+    wait "$counter" || problem "a counter ended with status $? on SIGTERM"
+done
 arm
 rm -rf data-?
 sort -n counted* >all
 [[ -z $(uniq -d all) ]] || problem "some numbers came twice"
 (($(tail -n 1 all) - $(wc -l <all) <= 3)) || problem "numbers are missing" # each may have been killed before it printed one
+
+for count in 1 2; do
+    launch alone python3 counter.py
+    await said alone "^$count\$"
+    stop alone
+done
+[[ -z $(sort logs/alone.log | uniq -d) ]] || problem "counter.py without arguments did not continue after its restart"
 
 cc -std=c11 -Wall -Wextra -Werror -g -fsanitize=address,undefined -fno-sanitize-recover=all "$suite/programs/whole_api.c" \
     "${flags[@]}" -o whole_api
