@@ -98,6 +98,19 @@ class Values(unittest.TestCase):
         resumed = request(far, "/v1/values?last=0&until=now&_=1", headers={"Last-Event-ID": after})
         self.assertEqual([one["value"] for one in resumed.lines()], ["meanwhile"])
 
+    def test_a_post_that_its_client_abandons_is_counted(self):
+        line = b'\npaxos_gateway_requests_total{path="/v1/values",outcome="abandoned"} '
+
+        def abandoned():
+            return int(request(far, "/metrics").body.split(line)[1].split()[0])
+
+        before = abandoned()
+        with cluster.paused(1):
+            with socket.create_connection(("localhost", far)) as caller:
+                caller.sendall(b"POST /v1/values HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx")
+                request(far, "/v1/gateway")
+            until("it is counted", lambda: abandoned() == before + 1)
+
     def test_a_failed_request_is_counted_and_logged_without_its_token(self):
         before = request(far, "/v1/gateway").json()["requests_refused_total"]
         request(far, "/v1/nothing?access_token=secret")

@@ -35,6 +35,7 @@ mod problem;
 mod producers;
 mod recent;
 mod reports;
+mod request_metrics;
 mod routes;
 mod search;
 mod server;
@@ -67,6 +68,7 @@ use paxos_broadcast::ProgramMask;
 use paxos_broadcast::program_log as log;
 use paxos_broadcast::{Config, SharedNode, StateMachine};
 use reports::Reporter;
+use request_metrics::RequestMetrics;
 use routes::Parts;
 use serde::de::DeserializeOwned;
 use server::Endpoint;
@@ -213,6 +215,9 @@ impl Gateway {
         let submitters = feed.clone().map(|feed| Arc::new(Submitters::new(feed, bodies.clone())));
         let places = ReaderPlaces::default();
         let readers = feed.clone().map(|feed| Arc::new(Readers { feed, places: places.clone() }));
+        let values = feed.iter().map(|_| "/v1/values");
+        let calls = self.service.iter().flat_map(|_| ["/v1/commands", "/v1/queries"]);
+        let timings = Arc::new(RequestMetrics::new(values.chain(calls)));
         let parts = Arc::new(Parts {
             order: submitters.clone().zip(readers),
             service: self.service,
@@ -222,9 +227,10 @@ impl Gateway {
             places,
             life: life.clone(),
             failures: Arc::clone(&failures),
+            timings: Arc::clone(&timings),
         });
         let routes = routes::all(Arc::clone(&parts), &access, origins);
-        let mut server = Server::start(address, Endpoint { routes, tls, life, failures })?;
+        let mut server = Server::start(address, Endpoint { routes, tls, life, failures, timings })?;
         server.runtime.spawn(call_gate::watch_replica(parts));
         server.watch_thread = watch_thread;
         server.access = Some(Arc::clone(&access));
@@ -249,8 +255,8 @@ impl Gateway {
     /// When the system refuses.
     pub fn start_exporter(address: SocketAddr) -> Result<(Server, ReportRequests), StartError> {
         let (reporter, requests) = reports::channel().map_err(refused)?;
-        let (routes, (tls, life, failures)) = (routes::of_exporter(reporter), Default::default());
-        Ok((Server::start(address, Endpoint { routes, tls, life, failures })?, requests))
+        let (routes, (tls, life, failures, timings)) = (routes::of_exporter(reporter), Default::default());
+        Ok((Server::start(address, Endpoint { routes, tls, life, failures, timings })?, requests))
     }
 }
 

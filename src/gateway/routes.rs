@@ -9,6 +9,7 @@ use crate::failures::FailureLog;
 use crate::follow::{ReaderPlaces, Readers, follow};
 use crate::life_cycle::LifeCycle;
 use crate::reports::{Report, Reporter};
+use crate::request_metrics::RequestMetrics;
 use crate::submit::{Submitters, issue_ticket, resume_producer, submit};
 use crate::subscribe::subscribe;
 use crate::{Problem, json};
@@ -45,6 +46,7 @@ pub struct Parts {
     pub places: ReaderPlaces,
     pub life: LifeCycle,
     pub failures: Arc<FailureLog>,
+    pub timings: Arc<RequestMetrics>,
 }
 
 pub fn all(parts: Arc<Parts>, access: &Arc<Access>, origins: AllowedOrigins) -> Router {
@@ -183,5 +185,6 @@ async fn metrics(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
         writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")
             .expect("a string takes everything");
     }
+    parts.timings.write(&mut text).expect("a string takes everything");
     Ok(([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response())
 }
