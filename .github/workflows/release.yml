@@ -22,7 +22,7 @@ jobs:
     continue-on-error: ${{ startsWith(matrix.runner, 'macos') }}
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Compare the tag with the version
@@ -39,7 +39,7 @@ jobs:
             python3.9 /src/paxos-tests/release/try_release.py /src/dist
         env:
           OLDEST: ${{ matrix.oldest }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.target }}
           path: dist
@@ -49,7 +49,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Build each crate from its package
@@ -60,7 +60,7 @@ jobs:
           cp LICENSE-* docs/containers/chart
           helm package docs/containers/chart --destination dist
           helm template paxos dist/*.tgz >/dev/null
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: chart
           path: dist
@@ -79,7 +79,7 @@ jobs:
       contents: read
       packages: write
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - run: |
@@ -108,7 +108,7 @@ jobs:
           image=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME
           docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
           docker buildx imagetools create --tag "$image" "$image-amd64" "$image-arm64"
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           merge-multiple: true
       - run: |
