@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # deb.sh [OPTION...]: makes the Debian package, and prints its name; OPTIONs go to `cargo deb`.
-# Builds both programs, has them write their man pages and completions, and packs it all: `cargo install cargo-deb --locked`
-# installs what that takes. DEB_BUILT=1 packs the programs that stand in target/release, or below CARGO_TARGET_DIR, as they are.
+# Builds both programs, has them write their man pages and completions, and packs them with the manual. That takes Python 3
+# and `cargo install cargo-deb --locked`.
+# DEB_BUILT=1 packs the programs that stand in target/release, or below CARGO_TARGET_DIR, as they are.
 # PROFILE=release builds without link-time optimization.
 set -euo pipefail
 
@@ -30,4 +31,5 @@ for program in paxos wire; do
     "$run" completions fish >"$made/fish/$program.fish"
 done
 gzip -9n "$made"/man/man?/*
+python3 scripts/manual.py "$made/doc"
 cargo deb --no-build --profile "$profile" --strip "$@"

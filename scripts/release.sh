@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# release.sh DIR: builds an archive of the programs and a wheel for this machine's platform, and puts them into DIR.
+# release.sh DIR: builds an archive of the programs and the manual, and a wheel, for this machine's platform into DIR.
 # On Linux, Zig links them against glibc 2.28, whatever this machine has. PROFILE=demo builds without optimization.
 set -euo pipefail
 mkdir -p "${1:?usage: release.sh DIR}"
@@ -22,7 +22,8 @@ pip install --quiet --disable-pip-version-check "${tools[@]}"
 
 cargo "${build[@]}" --locked --profile "$profile" --package paxos --package wire --bins
 mkdir -p "$CARGO_TARGET_DIR/$name"
-cp "$CARGO_TARGET_DIR/$target/$profile"/{paxos,wire} README.md LICENSE-* "$CARGO_TARGET_DIR/$name"
+cp "$CARGO_TARGET_DIR/$target/$profile"/{paxos,wire} LICENSE-* "$CARGO_TARGET_DIR/$name"
+python3 scripts/manual.py "$CARGO_TARGET_DIR/$name" docs
 tar -C "$CARGO_TARGET_DIR" -czf "$out/$name.tar.gz" "$name"
 
 cd src/capi

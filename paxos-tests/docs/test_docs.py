@@ -3,6 +3,8 @@
 import os
 import re
 import subprocess
+import sys
+import tempfile
 import unittest
 from functools import cache
 from pathlib import Path
@@ -34,6 +36,15 @@ def anchors(page):
     headings = re.findall(r"(?m)^#+ (.*)", prose(page))
     slugs = [re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in headings]
     return slugs + re.findall(r'<a (?:id|name)="([^"]+)"', prose(page))
+
+
+def broken_links(pages):
+    return [
+        f"{os.path.relpath(page, ROOT)}: {os.path.relpath(path, ROOT)}#{anchor}"
+        for page in pages
+        for path, anchor in links(page)
+        if not path.exists() or (anchor and anchor not in anchors(path))
+    ]
 
 
 @cache
@@ -68,13 +79,13 @@ class Docs(unittest.TestCase):
     maxDiff = None
 
     def test_links_lead_to_files_and_headings(self):
-        broken = [
-            f"{page.relative_to(ROOT)}: {os.path.relpath(path, ROOT)}#{anchor}"
-            for page in files("*.md")
-            for path, anchor in links(page)
-            if not path.exists() or (anchor and anchor not in anchors(path))
-        ]
-        self.assertFalse(broken)
+        self.assertFalse(broken_links(files("*.md")))
+
+    def test_links_also_work_in_the_manual_of_the_packages(self):
+        with tempfile.TemporaryDirectory() as copy:
+            output(sys.executable, "scripts/manual.py", copy)
+            self.assertIn((Path(copy, "start/install.md").resolve(), ""), links(Path(copy, "index.md")))
+            self.assertFalse(broken_links(Path(copy).rglob("*.md")))
 
     def test_pages_that_the_code_names_exist(self):
         sources = ["*.rs", "*.sh", "*.py", "*.h", "*.yaml", "*.toml", "*.[15]", "scripts"]
@@ -91,8 +102,8 @@ class Docs(unittest.TestCase):
         self.assertFalse(set(files("docs/*.md")) - {index} - {path for path, _ in links(index)})
 
     def test_the_first_pages_can_be_pasted_into_zsh(self):
-        # At its prompt zsh knows no comments, `jobs -p` prints whole lines, and `?` in a URL must match a file.
-        # It also takes the `!` of `($!)` and `"$!"` for a reference to its history.
+        # At its prompt zsh knows no comments, `jobs -p` prints whole lines, and `?` in a URL must match
+        # a file. It also takes the `!` of `($!)` and `"$!"` for a reference to its history.
         wrong = [
             f"{page.relative_to(ROOT)}: {line}"
             for page in files("README.md", "docs/start/*.md")
