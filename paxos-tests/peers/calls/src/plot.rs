@@ -7,6 +7,7 @@ use crate::samples::{Figure, Row, Samples};
 use crate::tables::name;
 use anyhow::{Result, ensure};
 use plotters::coord::Shift;
+use plotters::coord::combinators::WithKeyPoints;
 use plotters::prelude::*;
 use std::ops::Range;
 use std::path::Path;
@@ -52,16 +53,16 @@ fn panel(
         .margin(12)
         .x_label_area_size(40)
         .y_label_area_size(52)
-        .build_cartesian_2d(rates.log_scale(), latencies.log_scale())?;
+        .build_cartesian_2d(axis(rates), axis(latencies))?;
     let counts: Vec<String> = options.in_flight.iter().map(usize::to_string).collect();
     chart
         .configure_mesh()
         .light_line_style(BLACK.mix(0.04))
         .label_style(("sans-serif", 14))
         .x_desc(format!("calls per second, with {} in flight", counts.join(", ")))
-        .y_desc("p50, µs")
+        .y_desc("median latency, ms")
         .x_label_formatter(&tick)
-        .y_label_formatter(&tick)
+        .y_label_formatter(&|micros| format!("{}", micros / 1e3))
         .draw()?;
     for (system, points) in lines {
         let style = colour(*system).stroke_width(2);
@@ -78,6 +79,16 @@ fn panel(
 /// The values with a margin.
 fn span(values: impl Iterator<Item = f64>) -> Range<f64> {
     values.fold(f64::MAX..0.0, |span, value| span.start.min(value / 1.5)..span.end.max(value * 1.5))
+}
+
+/// A logarithmic axis with labels at 1, 3, 10, 30 and so on. Those that Plotters chooses can overlap.
+fn axis(range: Range<f64>) -> WithKeyPoints<LogCoord<f64>> {
+    let marks = |digits: &[u8]| -> Vec<f64> {
+        let decade = |power| digits.iter().map(move |&digit| f64::from(digit) * 10f64.powi(power));
+        (0..9).flat_map(decade).filter(|mark| range.contains(mark)).collect()
+    };
+    let (labels, lines) = (marks(&[1, 3]), marks(&[2, 4, 5, 6, 7, 8, 9]));
+    range.log_scale().with_key_points(labels).with_light_points(lines)
 }
 
 fn tick(value: &f64) -> String {
