@@ -14,7 +14,7 @@ from typing import Union
 import paxos
 import pydantic
 import pytest
-from machines import LONG
+from machines import LONG, until
 from ordinary import Line
 from paxos._state_shape import describe_start
 from releases import CLEANUP, FIRST, HARMFUL, OTHER_START, SAFE, add, build
@@ -156,6 +156,19 @@ def test_a_release_that_does_not_wait_for_the_upgrade_is_noticed_during_its_depl
     # A peer makes this call, because the canary may end before it has answered.
     cluster.running[3][1].put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
     assert queue.replica.wait_failure(LONG).kind is paxos.FailureKind.DIVERGED
+
+
+def test_two_replicas_that_differ_in_a_new_attribute_refuse_the_upgrade(cluster):
+    cluster.deploy(build((1, 1)), [2, 3])
+    hasty = build((1, 2), [[add("attributes", "puts = 0"), add("put", "self.puts += 1")]])
+    for id in 2, 3:  # Each counts from its own start.
+        cluster.running[id][1].show.using(timeout=LONG)()
+        queue = cluster.start(id, hasty)
+        queue.put.using(timeout=LONG)(90 + id, hasty.Owner("ada"), hasty.Lane.SLOW)
+    until(lambda: queue.replica.status().agreement is paxos.Agreement.DISPUTED)
+    with pytest.raises(paxos.Unsupported, match="`puts`"):
+        queue.replica.upgrade(2, LONG)
+    assert queue.replica.status().version == 1
 
 
 def test_without_a_shape_the_log_tells_which_arguments_and_fields_are_new():

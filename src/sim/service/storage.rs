@@ -46,9 +46,13 @@ impl ReplicaDisk {
 
     /// The same for release 0.7, which ignores early saves. So the log must be kept for that state.
     pub fn regular_state(&self) -> State {
+        self.regular_image().state
+    }
+
+    pub fn regular_image(&self) -> Image {
         let mut directory = self.directory.copy();
         let _ = directory.remove(EARLY); // there may be none
-        self.load(&mut SnapshotStore::new(directory)).1.state
+        self.load(&mut SnapshotStore::new(directory)).1
     }
 
     /// See [`Image::rewritten`].
@@ -82,5 +86,79 @@ impl ReplicaDisk {
             *database = image();
             self.promised = database.state.count;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::Chance;
+    use paxos_core::replica::store::{CURRENT, Displaced, PREVIOUS};
+
+    type Store = SnapshotStore<SimulatedDirectory>;
+
+    /// Starts from a directory, and returns the instances of the loaded and of the regular snapshot.
+    fn start(directory: &SimulatedDirectory) -> (Store, [Option<u64>; 2]) {
+        let mut store = Store::new(directory.clone());
+        let stored = store.load(None, |_, _| Ok(())).unwrap();
+        (store, [stored.last, stored.regular].map(|last| last.map(|last| last.instance)))
+    }
+
+    /// Has regular snapshots at these instances, and an early one at instance 9.
+    fn saved(regular: &[u64]) -> SimulatedDirectory {
+        let directory = SimulatedDirectory::default();
+        let regular = regular.iter().map(|instance| (*instance, Displaced::Previous));
+        for (instance, displaced) in regular.chain([(9, Displaced::Early)]) {
+            let position = Position { log_id: 7, instance, index: 0 };
+            start(&directory).0.save(position, displaced, |to| to.write_all(b"state")).unwrap();
+        }
+        directory
+    }
+
+    fn names(directory: &SimulatedDirectory) -> Vec<String> {
+        directory.lengths().into_iter().map(|(name, _)| name).collect()
+    }
+
+    #[test]
+    fn a_promotion_loses_no_snapshot_in_a_crash_at_any_step_and_the_next_start_finishes_it() {
+        let cases = [
+            (&[1][..], false, Some(1)),
+            (&[1, 2], false, Some(2)),
+            (&[1], true, None),
+            (&[1, 2], true, Some(1)),
+        ];
+        for (regular, is_damaged, spare) in cases {
+            for seed in 0..60 {
+                let (directory, mut chance) = (saved(regular), Chance::new(seed));
+                if is_damaged {
+                    directory.damage(CURRENT, &mut chance);
+                }
+                let (mut store, _) = start(&directory);
+                directory.fail_after(Some(seed % 5));
+                let is_done = store.promote().is_ok();
+                directory.fail_after(None);
+                if seed >= 5 {
+                    directory.lose_power(&mut chance);
+                }
+                let (mut store, [last, regular]) = start(&directory);
+                assert!(last == Some(9) && (regular == last || regular == spare && !is_done), "seed {seed}");
+                if regular != last {
+                    store.promote().unwrap();
+                }
+                let (mut store, found) = start(&directory);
+                let older = store.load_older(|_, _| Ok(())).unwrap().map(|last| last.instance);
+                assert_eq!((found, older), ([Some(9); 2], spare), "seed {seed}");
+                assert!(!names(&directory).contains(&EARLY.into()));
+            }
+        }
+    }
+
+    #[test]
+    fn the_promotion_of_a_deleted_file_displaces_nothing() {
+        let mut directory = saved(&[1, 2]);
+        let (mut store, _) = start(&directory);
+        directory.remove(EARLY).unwrap();
+        store.promote().unwrap_err();
+        assert_eq!(names(&directory), [CURRENT, PREVIOUS]);
     }
 }
