@@ -7,12 +7,19 @@ const THREE: &str = "nodes 1 2 3; suspicion after 400ms; 3 durable acceptors; 3 
 const ONE: &str = "nodes 1; suspicion after 400ms; 1 durable acceptor; 1 proposer";
 const CALLS: &str = "replicas get 10 calls; expect replicas answer within 20s";
 const CHANGE: &str = "state machines change without a version";
+const ROLLBACK: &str = "state machines behave as before";
+const NO_DIGEST: &str = "state machines have no digest";
 const READY: &str = "expect replicas rest within 20s";
 
 /// A service that has saved only its first command. The state machines of even seeds are typed.
 fn service(seed: u64, cluster: &str, replicas: u64) -> String {
     let typed = if seed.is_multiple_of(2) { "services are typed; " } else { "" };
     format!("{cluster}; {typed}{replicas} replicas; {CALLS}; {READY}; pass 3s; {CALLS}")
+}
+
+/// Stops the three replicas in this way, one by one, and starts each again.
+fn restarts(stop: &str) -> String {
+    [3, 2, 1].map(|id| format!("{stop} replica {id}; revive replica {id}; pass 500ms; {READY}")).join("; ")
 }
 
 /// Runs six seeds. The event must come in one of them at least, because a database needs no early save.
@@ -74,9 +81,66 @@ fn a_disputed_canary_does_not_spoil_its_rollback() {
         format!(
             "{THREE}; services are typed; 2 replicas; {CALLS}; pass 5s; {CHANGE}; crash replica 2; \
              revive replica 2; {READY}; pass 3s; {CALLS}; pass 6s; crash replica 2; \
-             state machines behave as before; revive replica 2; {READY}"
+             {ROLLBACK}; revive replica 2; {READY}"
         )
     });
+}
+
+/// The checker refuses a replica that is ready with rewritten commands.
+#[test]
+fn a_canary_that_brings_a_dispute_is_not_ready_until_its_rollback() {
+    meets("saved early", |_| {
+        format!(
+            "{}; pass 5s; crash replica 2; {CALLS}; {CHANGE}; revive replica 2; pass 15s; crash replica 2; \
+             {ROLLBACK}; revive replica 2; {READY}",
+            service(0, THREE, 2)
+        )
+    });
+}
+
+#[test]
+fn a_rollback_undoes_the_work_of_a_canary_without_a_digest() {
+    for (cluster, replicas) in [(ONE, 1), (THREE, 3)] {
+        let script = |seed| {
+            format!(
+                "{NO_DIGEST}; {}; pass 5s; {CHANGE}; crash replica 1; revive replica 1; {READY}; {CALLS}; pass 6s; \
+                 crash replica 1; {ROLLBACK}; revive replica 1; {READY}; {CALLS}",
+                service(seed, cluster, replicas)
+            )
+        };
+        sweep_and(4, script, |world| assert!(!world.tally().contains_key("saved early")));
+    }
+}
+
+#[test]
+fn replicas_without_a_digest_redo_nothing_if_they_close() {
+    meets("changed behaviour deployed", |seed| {
+        format!("{NO_DIGEST}; {}; pass 1s; {CHANGE}; {}", service(seed, THREE, 3), restarts("end"))
+    });
+}
+
+#[test]
+fn a_replica_that_is_emptied_after_a_deploy_takes_the_state_of_a_peer() {
+    meets("fetched", |seed| {
+        format!(
+            "{}; pass 5s; {CHANGE}; {}; pass 1s; restart replica 2 with an empty disk; {READY}; {CALLS}",
+            service(seed, THREE, 3),
+            restarts("crash")
+        )
+    });
+}
+
+/// The checker looks at the regular snapshot of a replica that crashes while it is idle.
+#[test]
+fn an_upgrade_is_saved_regularly() {
+    for digests in ["calm", NO_DIGEST] {
+        meets("upgrade done", |seed| {
+            format!(
+                "{digests}; state machines have version 2; {}; replica 1 upgrades; pass 7s; crash replicas",
+                service(seed, THREE, 3)
+            )
+        });
+    }
 }
 
 #[test]

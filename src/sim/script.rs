@@ -89,6 +89,7 @@
 //! back up the disk of acceptor 2                             (stops that acceptor)
 //! there are two services        clocks may step              (before the replicas; the even ones are the second service)
 //! services are typed                                         (before the replicas; they record shapes, and releases add commands)
+//! state machines have no digest                              (before the replicas)
 //! the second service comes late                              (before the replicas; its own start only with the next sentence)
 //! the second service arrives
 //! clocks are 60s fast           clocks are 3s slow           clocks are right         (all of them, from now on)
@@ -270,6 +271,7 @@ pub enum ServiceKind {
 pub enum Evolve {
     TwoServices,
     TypedServices,
+    NoDigests,
     LateService,
     ServiceArrives,
     ClocksMayStep,

@@ -23,6 +23,9 @@ impl Adversary {
         if is_late || self.chance.percent(40) {
             self.say("services are typed");
         }
+        if self.chance.percent(25) {
+            self.say("state machines have no digest");
+        }
         if is_late {
             self.say("the second service comes late");
         }
@@ -40,39 +43,6 @@ impl Adversary {
         self.say("the second service arrives");
         let time = self.chance.pick(&[0, 2_400, 2_500, 2_600, 4_000]) + self.chance.below(100);
         self.wait_out(time);
-    }
-
-    /// Invariant 38: the replicas close or were idle, so the changed code applies no former command.
-    pub(super) fn deploy_without_version(&mut self, world: &World) {
-        if !self.evolves {
-            return;
-        }
-        self.settle(world);
-        // The storm may have left an upgrade that a replica submits only after it has listened to its peers.
-        self.wait_out(5_000);
-        self.say("expect replicas rest within 60s");
-        self.say("replicas get 3 calls");
-        self.say("expect replicas answer within 60s");
-        self.say("expect replicas rest within 60s");
-        let closes = self.chance.percent(30);
-        if !closes {
-            self.wait_out(5_000);
-        }
-        self.say("state machines change without a version");
-        if !closes && self.chance.percent(40) {
-            self.all_power_is_cut(world);
-            self.revive_all();
-        } else {
-            let pause = self.chance.pick(&[0, 0, 2_000]);
-            for id in 1..=self.cluster.learners {
-                self.say(format!("{} replica {id}", if closes { "end" } else { "crash" }));
-                self.say(format!("revive replica {id}"));
-                self.wait_out(500 + pause);
-                self.say("expect replicas rest within 60s");
-            }
-        }
-        self.say("expect replicas rest within 60s");
-        self.say("state machines behave as before");
     }
 
     pub(super) fn evolve(&mut self, world: &World) {

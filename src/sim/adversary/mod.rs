@@ -12,6 +12,7 @@
 mod archive;
 mod cluster;
 mod copies;
+mod deploys;
 mod drills;
 mod evolution;
 mod examination;
@@ -90,7 +91,7 @@ enum Episode {
     /// A replica of a healthy service loses its snapshot.
     Replacement,
     /// Code that behaves differently is deployed without a version.
-    CarelessDeploy,
+    CarelessDeploy(deploys::Deploy),
     /// A last power cut, after which the service comes back and rests.
     LastPowerCut,
 }
@@ -202,7 +203,7 @@ impl Adversary {
             }
             episodes.push(Episode::LastPowerCut);
             if chance.percent(30) {
-                episodes.push(Episode::CarelessDeploy);
+                episodes.push(Episode::CarelessDeploy(deploys::Deploy::Begin));
             }
             match chance.below(8) {
                 0 => episodes.extend([after, Episode::Disaster]),
@@ -331,7 +332,7 @@ impl Adversary {
                 Episode::TimeJump => self.let_time_pass(),
                 Episode::Migration => self.cluster_moves(world),
                 Episode::Replacement => self.snapshot_is_lost(world),
-                Episode::CarelessDeploy => self.deploy_without_version(world),
+                Episode::CarelessDeploy(step) => self.deploy_without_version(step, world),
                 Episode::LastPowerCut => self.close_service(world),
             }
         }

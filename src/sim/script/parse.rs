@@ -150,6 +150,7 @@ pub(super) fn sentence(words: &[&str]) -> Understood<Sentence> {
         }
         ["there", "are", "two", "services"] => Sentence::Evolve(Evolve::TwoServices),
         ["services", "are", "typed"] => Sentence::Evolve(Evolve::TypedServices),
+        ["state", "machines", "have", "no", "digest"] => Sentence::Evolve(Evolve::NoDigests),
         ["the", "second", "service", "comes", "late"] => Sentence::Evolve(Evolve::LateService),
         ["the", "second", "service", "arrives"] => Sentence::Evolve(Evolve::ServiceArrives),
         ["state", "machines", "change", "without", "a", "version"] => {

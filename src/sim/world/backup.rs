@@ -126,6 +126,10 @@ impl World {
         Err(Failure::Unmet { expectation: "a backup".into(), text })
     }
 
+    pub(crate) fn has_backup(&self) -> bool {
+        self.backups.stored.is_some()
+    }
+
     pub(crate) fn kill_backup(&mut self) -> Checked {
         self.crash(COPIER, false)
     }

@@ -6,13 +6,15 @@
 
 use super::World;
 use super::replica::ReplicaHost;
+use crate::service::subject::Image;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_core::replica::Status;
-use wire::Agreement;
+use paxos_core::replica::service::version_of;
 
-/// A replica that was idle for this long has saved its whole state.
+/// A replica that was idle for this long has saved its whole state, if its peers have confirmed that in time.
 const IDLE: Nanos = 5_000 * MS;
+const CONFIRMED: Nanos = 1_000 * MS;
 /// A replica whose turns are further apart is not idle, but paused or slow.
 const TURN_GAP_MAX: Nanos = 150 * MS;
 
@@ -24,17 +26,32 @@ pub(super) struct DeployRecord {
     was_ready: bool,
     /// The number of its commands and the time at its last turn.
     turn: (usize, Nanos),
-    /// Since when nothing has excused it from saving.
+    /// Since when it has been idle, and since when it has needed no confirmation from its peers.
     idle_since: Nanos,
+    confirmed_since: Nanos,
+    /// The most rewritten commands in the state that it has loaded, or in one of its regular saves.
+    kept: u64,
     /// How many commands it has applied, which a careless release counts in a new field.
     pub commands: u64,
 }
 
+impl DeployRecord {
+    pub fn saves_regularly(&mut self, image: &Image) {
+        self.kept = self.kept.max(image.rewritten);
+    }
+}
+
 impl World {
     /// The operator spares a replica that could not save, because its log has warned of that.
-    pub(super) fn deploy_record(&self, id: u16) -> DeployRecord {
+    pub(super) fn deploy_record(&self, id: u16, loaded: &Image) -> DeployRecord {
         let is_changed = self.service.evolution.former_until.is_some() && !self.service.disks[&id].has_failed;
-        DeployRecord { is_changed, idle_since: self.now, ..DeployRecord::default() }
+        DeployRecord { is_changed, idle_since: self.now, kept: loaded.rewritten, ..DeployRecord::default() }
+    }
+
+    /// Whether all replicas run, and have the changed code.
+    pub(crate) fn is_deploy_complete(&self) -> bool {
+        let replicas = self.running().filter_map(|(_, process)| process.replica.as_ref());
+        replicas.filter(|replica| replica.deploy.is_changed).count() == usize::from(self.service.replicas)
     }
 
     /// From now on all code behaves alike again, also that which runs.
@@ -64,31 +81,46 @@ impl World {
     pub(super) fn watch_deploy(&mut self, replica: &mut ReplicaHost, status: Status) {
         let (record, rewritten) = (&mut replica.deploy, replica.live.0.machine.rewritten);
         if status.is_ready && !core::mem::replace(&mut record.was_ready, true) {
-            assert_eq!(rewritten, 0, "replica {} is ready, and has rewritten answered commands", replica.id);
+            let is_right = rewritten == 0 || self.service.evolution.may_rewrite;
+            assert!(is_right, "replica {} is ready, and has rewritten answered commands", replica.id);
             if record.is_changed {
                 self.count("changed behaviour deployed");
             }
         }
         let has_peers = usize::from(self.service.replicas) > self.service.evolution.names.len();
         let (count, time) = core::mem::replace(&mut record.turn, (replica.state.count, self.now));
-        if count != replica.state.count
-            || self.now - time > TURN_GAP_MAX
-            || !status.is_ready
-            || has_peers && status.agreement != Agreement::Agreed
-        {
+        if count != replica.state.count || self.now - time > TURN_GAP_MAX || !status.is_ready {
             record.idle_since = self.now;
+        }
+        if has_peers && !replica.core.is_state_confirmed() {
+            record.confirmed_since = self.now;
         }
     }
 
     /// Invariant 38 for a replica that has crashed. The state of a user's state machine may be large.
-    pub(super) fn check_early_save(&mut self, replica: &ReplicaHost) {
-        let (record, disk) = (&replica.deploy, &self.service.disks[&replica.id]);
-        if record.turn.1 - record.idle_since.min(record.turn.1) >= IDLE
-            && !disk.has_failed
-            && self.service.workload.is_none()
-        {
-            let saved = disk.state().count;
-            assert_eq!(saved, replica.state.count, "replica {} was idle, and has not saved all", replica.id);
+    pub(super) fn check_saves(&mut self, replica: &ReplicaHost) {
+        let (id, record, disk) = (replica.id, &replica.deploy, &self.service.disks[&replica.id]);
+        let evolution = &mut self.service.evolution;
+        if !evolution.has_digests {
+            evolution.may_rewrite |= evolution.former_until.is_some();
+            let is_undone = disk.is_database() || disk.rewritten() <= record.kept;
+            assert!(is_undone, "a rollback of replica {id} would keep work that nobody has compared");
+        }
+        let has_lasted = |since: Nanos, time| record.turn.1 >= since + time;
+        if !has_lasted(record.idle_since, IDLE) || disk.has_failed || self.service.workload.is_some() {
+            return;
+        }
+        let shape = replica.live.0.contract().and_then(|contract| contract.active.as_ref());
+        if !disk.is_database() && shape.is_none_or(|active| !active.shape.is_empty()) {
+            let saved = version_of(&disk.regular_image().bookkeeping);
+            assert!(saved >= replica.live.version(), "replica {id} has not saved its upgrade regularly");
+        }
+        if evolution.has_digests && has_lasted(record.confirmed_since, CONFIRMED) {
+            assert_eq!(
+                disk.state().count,
+                replica.state.count,
+                "replica {id} was idle, and has not saved all"
+            );
             self.count("idle replica crashed");
         }
     }

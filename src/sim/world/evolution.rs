@@ -42,6 +42,9 @@ pub(crate) struct Evolution {
     pub changes_fields_early: bool,
     /// See [`crate::service::typed`].
     pub is_typed: bool,
+    pub has_digests: bool,
+    /// A replica without a digest has crashed during a deploy, so changed code may have applied former commands.
+    pub may_rewrite: bool,
     pub arrival: Arrival,
     pub may_step: bool,
     /// How far all wall clocks are ahead.
@@ -61,6 +64,8 @@ impl Default for Evolution {
             former_until: None,
             changes_fields_early: false,
             is_typed: false,
+            has_digests: true,
+            may_rewrite: false,
             arrival: Arrival::Punctual,
             may_step: false,
             stepped_at: None,
@@ -74,7 +79,11 @@ impl World {
     pub(crate) fn evolve(&mut self, sentence: Evolve) -> Checked {
         let (evolution, has_begun) = (&mut self.service.evolution, self.service.replicas > 0);
         match sentence {
-            Evolve::TwoServices | Evolve::TypedServices | Evolve::LateService | Evolve::ClocksMayStep
+            Evolve::TwoServices
+            | Evolve::TypedServices
+            | Evolve::NoDigests
+            | Evolve::LateService
+            | Evolve::ClocksMayStep
                 if has_begun =>
             {
                 return Err(Failure::Script("that comes before the replicas".into()));
@@ -84,6 +93,7 @@ impl World {
                     [self.chance.pick(&["", "a"]), "b"].map(|name| name.parse().unwrap_or_default()).into();
             }
             Evolve::TypedServices => evolution.is_typed = true,
+            Evolve::NoDigests => evolution.has_digests = false,
             Evolve::LateService if evolution.is_typed && evolution.names.len() == 2 => {
                 evolution.arrival = Arrival::Absent;
             }
