@@ -178,7 +178,7 @@ def flags(cluster, build, command):
     text = cluster.run(build, f"{command} --help").stdout.decode()
     for both in re.findall(r"^ {2,6}(?:(-\w), )?(--[\w-]+)", text, re.MULTILINE):
         yield from (f"flag {command} {flag}" for flag in both if flag)
-    commands = "".join(re.findall(r"^Commands:\n(.*?)\n\n", text, re.MULTILINE | re.DOTALL))
+    commands = "".join(re.findall(r"^Commands[\w ]*:\n(.*?\n)\n", text, re.MULTILINE | re.DOTALL))
     for name in re.findall(r"^  (?!help )(\S+)", commands, re.MULTILINE):
         yield from flags(cluster, build, f"{command} {name}")
 

@@ -56,8 +56,8 @@ def help_text(program, *commands):
 
 
 def subcommands(*words):
-    section = help_text(*words).partition("Commands:\n")[2].partition("\n\n")[0]
-    return set(re.findall(r"(?m)^  ([a-z-]+)", section)) - {"help"}
+    groups = "".join(re.findall(r"(?ms)^Commands[\w ]*:\n(.*?\n)\n", help_text(*words)))
+    return set(re.findall(r"(?m)^  ([a-z-]+)", groups)) - {"help"}
 
 
 def command_lines(page):

@@ -198,8 +198,8 @@ fn help_exists_for_every_subcommand() {
         String::from_utf8(ended.stdout).expect("text")
     };
     let all = help(&[]);
-    let commands =
-        all.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
+    let groups = all.split("\n\n").filter(|group| group.starts_with("Commands"));
+    let commands = groups.flat_map(|group| group.lines().skip(1));
     let names: Vec<&str> = commands
         .filter(|line| !line.starts_with("   "))
         .filter_map(|line| line.split_whitespace().next())

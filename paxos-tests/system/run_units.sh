@@ -94,7 +94,7 @@ if command -v groff >/dev/null; then
     done
 fi
 # commands PROGRAM [COMMAND]: what its help lists.
-commands() { "$@" --help | sed -n '/^Commands:/,/^[A-Z]*[a-z]*:$/s/^  \([a-z-]*\).*/\1/p' | grep -vx help; }
+commands() { "$@" --help | sed -n '/^Commands.*:$/,/^$/s/^  \([a-z-]*\).*/\1/p' | grep -vx help; }
 for program in "$paxos" "$wire"; do
     for command in $(commands "$program"); do
         [[ -s $place/man/man1/${program##*/}-$command.1 ]] || problem "there is no man page of ${program##*/} $command"

@@ -7,6 +7,7 @@ mod check;
 mod control;
 mod doctor;
 mod gateway;
+mod help;
 mod history;
 mod init;
 mod keygen;
@@ -22,12 +23,13 @@ mod sim;
 mod watch;
 
 use crate::finding::{self, Finding};
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use error::CommandError;
 use log::LevelFilter;
 use paxos_engine::system::IS_LINUX;
 use paxos_roles::logger::complain;
 use paxos_roles::{LogArgs, RoleCommand, acceptor, error, load, log_reader, roles, seconds};
+use std::ffi::OsString;
 use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -99,11 +101,12 @@ enum PaxosCommand {
     /// Inspect the log of an acceptor, which may be running
     #[command(subcommand)]
     Log(acceptor_log::LogCommand),
-    /// Write the kept log, the client sessions and a replica's state of a running cluster to a file
+    /// Write a backup of a running cluster to a file, or keep an archive
     ///
-    /// With --follow it keeps an archive current, from which `paxos restore` can go back to any point.
-    /// The exit status is 66 if the backup would lack a state that it needs, 75 if the cluster does
-    /// not answer, and 65 if --verify finds damage.
+    /// A backup holds the kept log, the client sessions and the state of each service.
+    /// With --follow the command keeps an archive current, from which `paxos restore` can go back to
+    /// any point. The exit status is 66 if the backup would lack a state that it needs, 75 if the cluster
+    /// does not answer, and 65 if --verify finds damage.
     Backup(backup::BackupArgs),
     /// Print the values of an archive or a backup, with their positions and times
     ///
@@ -159,13 +162,20 @@ enum PaxosCommand {
 }
 
 pub fn main() -> ExitCode {
-    execute(&CommandLine::parse())
+    execute(&parse(std::env::args_os()))
 }
 
 /// Like [`main`], inside another executable such as Python. `program` starts more such processes.
-pub fn main_of(program: PathBuf, arguments: Vec<std::ffi::OsString>) -> ExitCode {
+pub fn main_of(program: PathBuf, arguments: Vec<OsString>) -> ExitCode {
     crate::bench::child::PROGRAM.get_or_init(|| program);
-    execute(&CommandLine::parse_from(std::iter::once("paxos".into()).chain(arguments)))
+    execute(&parse(std::iter::once("paxos".into()).chain(arguments)))
+}
+
+/// Reads the command line, or exits with the help or an error.
+fn parse(arguments: impl Iterator<Item = OsString>) -> CommandLine {
+    let mut matches = help::with_groups(CommandLine::command()).get_matches_from(arguments);
+    CommandLine::from_arg_matches_mut(&mut matches)
+        .unwrap_or_else(|error| error.format(&mut CommandLine::command()).exit())
 }
 
 fn execute(cli: &CommandLine) -> ExitCode {
