@@ -10,13 +10,14 @@ import itertools
 import json
 import re
 import shutil
+import signal
 import subprocess
 import threading
 import time
 import unittest
 
 from harness import CURRENT, DURABLE, HERE, RELEASES, SCALE, TIMEOUT, Cluster, wait_for
-from service import EVENT_KINDS, EventService, PollService, Service, TypedService
+from service import EVENT_KINDS, LANGUAGES, EventService, PollService, Service, TypedService, await_early_save
 
 UNICAST = """\
 clients unicast
@@ -356,3 +357,23 @@ class From07(From06):
                 for service in services[number], *services.values():
                     service.make_history(part)
                 self.assertEqual(len({service.ask("look") for service in services.values()}), 1)
+
+
+class From08(From07):
+    previous, level = RELEASES["0.8.0"], 6
+
+    def test_each_build_starts_from_the_early_snapshot_of_the_other(self):
+        for language in LANGUAGES:
+            with self.subTest(language), Cluster() as cluster:
+                cluster.init(self.previous, 1)
+                service = TypedService(cluster, self.previous, 1, language, "upgraded")
+                service.begin_history()
+                service.end_history()
+                for build in self.builds():
+                    count = int(service.ask("count"))
+                    await_early_save(cluster.path / "data-1/replica")
+                    cluster.stop(how=signal.SIGKILL)
+                    service = TypedService(cluster, build, 1, language, "upgraded")
+                    self.assertEqual(service.look()["applied"], 0)
+                    service.check_history()
+                    service.expect("count", str(count + 1))

@@ -33,11 +33,13 @@ from harness import (
     wait_for,
 )
 from service import (
+    KINDS,
     LANGUAGES,
     PollService,
     Service,
     TicketService,
     await_archived,
+    await_early_save,
     event_services,
     typed_services,
 )
@@ -330,8 +332,11 @@ def long_entries(build, archive):
 
 
 @years_ago()
-def typed(language, build, archive):
-    """Three typed services in one order, killed with commands after their snapshots, and their backup."""
+def typed(language, build, archive, saves_early=False):
+    """Three typed services in one order, killed with commands after their snapshots, and their backup.
+
+    With `saves_early` they have saved those commands in `snapshot.early`, and there is no backup.
+    """
     with Cluster() as cluster:
         cluster.init(build, 3)
         services = typed_services(cluster, build, language)
@@ -343,8 +348,15 @@ def typed(language, build, archive):
         cluster.submit(build, 4, b'nonsense\n"unknown"\n["waiting",{"timer":{}}]\n["other","count"]\n')
         for service in services:
             service.end_history()
-        cluster.run(build, "paxos backup paxos.conf backup")
+        if saves_early:
+            for number in KINDS:
+                await_early_save(cluster.path / f"data-{number}/replica")
+        else:
+            cluster.run(build, "paxos backup paxos.conf backup")
         cluster.stop(how=signal.SIGKILL)
+        # An early save may have come sooner, and these fixtures must have commands to replay.
+        for early in [] if saves_early else cluster.path.glob("data-?/replica/snapshot.early"):
+            early.unlink()
         pack(cluster, archive, "paxos.key", "data-?", "backup")
 
 
@@ -450,8 +462,13 @@ def recovery(build: Path, archive: Path) -> None:
 
 @contextlib.contextmanager
 def mounted_volume(cluster: Cluster) -> Iterator[None]:
-    """Mounts a volume at /mnt, for DATA_ON_VOLUME. run.sh has made a mount namespace for this."""
-    subprocess.run(["mount", "-t", "tmpfs", "volume", "/mnt"], check=True)
+    """Mounts a volume at /mnt, for DATA_ON_VOLUME. run.sh has made a mount namespace for this.
+
+    It is an ext4, because a marker also holds the birth time of a file system that has one.
+    """
+    image = cluster.path / "volume.img"
+    subprocess.run(["mkfs.ext4", "-q", image, "512M"], check=True)
+    subprocess.run(["mount", "-o", "loop", image, "/mnt"], check=True)
     try:
         (cluster.path / "volume").symlink_to("/mnt")
         yield
@@ -490,6 +507,7 @@ def stamps(build: Path, archive: Path) -> None:
         store_on_volume(cluster, build, b"second\n", "current")
         [marker] = cluster.path.glob("paxos-founded/*.volume")
         before = marker.read_bytes()
+        assert len(before.splitlines()) == 5, "the marker lacks the birth time"
         shutil.rmtree("/mnt/data-1")
         store_on_volume(cluster, build, b"other\n", "successor", signal.SIGKILL)
         marker.write_bytes(before)
@@ -500,6 +518,7 @@ def contradicted(build: Path, archive: Path) -> None:
     """Nodes 1 and 2 went back to copies, and have decided another value than node 3 holds.
 
     Node 3 has noticed that, and has exited. `set-aside` is its directory after its next start.
+    From 0.8.0 on, a learner has written the lost value to `seen`, and its checksum beside it.
     """
 
     def store(value: bytes, *nodes: int) -> None:
@@ -520,6 +539,7 @@ def contradicted(build: Path, archive: Path) -> None:
         for number in 1, 2:
             shutil.copytree(cluster.path / f"data-{number}", cluster.path / f"copy-{number}")
         store(b"lost\n", 1, 3)
+        cluster.order(build, "--output seen")
         cluster.stop()
         for number in 1, 2:
             replace(f"data-{number}", f"copy-{number}")
@@ -533,7 +553,7 @@ def contradicted(build: Path, archive: Path) -> None:
         cluster.stop()
         (cluster.path / "data-3").rename(cluster.path / "set-aside")
         (cluster.path / "copy-3").rename(cluster.path / "data-3")
-        pack(cluster, archive, "paxos.key", "data-?", "set-aside")
+        pack(cluster, archive, "paxos.key", "data-?", "set-aside", "seen*")
 
 
 def unfinished_recovery(build: Path, archive: Path) -> None:
@@ -575,6 +595,17 @@ def exact(build: Path, archive: Path) -> None:
         (cluster.path / "order").write_bytes(cluster.order(build))
         cluster.stop(how=signal.SIGKILL)
         pack(cluster, archive, "paxos.key", "data-1", "replica-11", "archive", "state.json", "order")
+
+
+@years_ago()
+def early(build: Path, archive: Path) -> None:
+    """A replica without a digest, killed after it has saved its last commands in `snapshot.early`."""
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        Service(cluster, build, 1).make_history()
+        await_early_save(cluster.path / "data-1/replica")
+        cluster.stop(how=signal.SIGKILL)
+        pack(cluster, archive, "paxos.key", "data-1")
 
 
 def all_kinds(build):
@@ -666,6 +697,11 @@ WRITERS = {
         "stamps.tar.gz": stamps,
         "contradicted.tar.gz": contradicted,
         "unfinished-recovery.tar.gz": unfinished_recovery,
+    },
+    "0.8.0": {
+        "early.tar.gz": early,
+        **{f"early-{language}.tar.gz": partial(typed, language, saves_early=True) for language in LANGUAGES},
+        **{f"early-{language}.json": partial(typed_states, language) for language in LANGUAGES},
     },
     # Last, because some of these compile against the header.
     "0.1.0": {

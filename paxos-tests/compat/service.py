@@ -2,6 +2,7 @@
 
 import json
 import subprocess
+import time
 from pathlib import Path
 from typing import Any
 
@@ -186,6 +187,18 @@ class PollService(Program):
         """Makes a call of each form, or repeats those requests. The parts count from 1."""
         self.expect(f"poll {part}", str(2 * part - 1))
         self.expect(f"rule {part}", str(2 * part))
+
+
+def await_early_save(directory: Path) -> None:
+    """Waits until a replica that gets no more commands has saved them all early."""
+    file = directory / "snapshot.early"
+    begun = time.time()
+
+    def is_last():
+        # A save follows a change within five seconds.
+        return file.exists() and time.time() - max(begun, file.stat().st_mtime) > 5
+
+    wait_for(is_last, f"an early save in {directory}")
 
 
 def await_archived(cluster: Cluster, build: Path, line: bytes) -> None:

@@ -51,7 +51,7 @@ class Fixtures(unittest.TestCase):
 
     @for_releases("0.3.0")
     def test_the_log_has_the_newest_level_and_format_of_its_release(self, version):
-        table = (source(CURRENT) / "docs/reference/releases.md").read_text()
+        table = (source(CURRENT) / "docs/HISTORY.md").read_text()
         [(level, newest)] = re.findall(rf"(?m)^\| {version} \|.* (\d+) \|[^|]* (\d+) \|$", table)
         with Cluster(fixture=f"{version}/stopped") as cluster:
             marker = cluster.read("d1/999999999999.log")
@@ -148,6 +148,15 @@ class Nodes(unittest.TestCase):
         for prefix in b"4" * 900, b"5" * 900:
             own = [line for line in order.splitlines(keepends=True) if line.startswith(prefix)]
             self.assertEqual(b"".join(own), lines(prefix, len(own)))
+
+    @with_fixture("early", "0.8.0")
+    def test_a_replica_without_a_digest_continues_from_its_early_snapshot(self, cluster):
+        self.continues(Service(cluster, CURRENT, 1))
+
+    @with_fixture("early", "0.8.0")
+    def test_an_early_snapshot_opens_without_a_regular_one(self, cluster):
+        (cluster.path / "data-1/replica/snapshot").unlink()
+        self.continues(Service(cluster, CURRENT, 1))
 
     @with_fixture("backups", "0.3.0")
     def test_a_backup_restores_with_its_state(self, cluster):
@@ -354,6 +363,14 @@ class Nodes(unittest.TestCase):
         (cluster.path / "set-aside").rename(cluster.path / "data-3")
         self.assertTrue(any(cluster.path.glob("data-3/contradicted-*/*.log")))
         self.rejoins_and_keeps_its_former_log(cluster)
+
+    @with_fixture("contradicted", "0.8.0")
+    def test_the_checksum_of_a_learner_tells_that_its_last_value_is_lost(self, cluster):
+        for number in 1, 2:
+            cluster.start(CURRENT, "node", number)
+        self.assertEqual(cluster.order(CURRENT), b"common\nother\n")
+        cluster.order(CURRENT, "--output seen", status=65)
+        self.assertEqual(cluster.read("seen"), b"common\nlost\n")
 
     def rejoins_and_keeps_its_former_log(self, cluster):
         for number in 1, 2, 3:

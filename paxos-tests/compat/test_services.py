@@ -26,11 +26,11 @@ from service import (
 class Services(unittest.TestCase):
     maxDiff = None
 
-    def continue_after(self, version, prepare, replayed):
+    def continue_after(self, version, prepare, replayed, fixture="typed"):
         """Each service reaches the state that its release did, by applying `replayed` commands or all."""
         for language in LANGUAGES:
-            states = json.loads((FIXTURES / version / f"typed-{language}.json").read_text())
-            with self.subTest(language), Cluster(fixture=f"{version}/typed-{language}") as cluster:
+            states = json.loads((FIXTURES / version / f"{fixture}-{language}.json").read_text())
+            with self.subTest(language), Cluster(fixture=f"{version}/{fixture}-{language}") as cluster:
                 prepare(cluster)
                 for service in typed_services(cluster, CURRENT, language):
                     expected = states[service.kind]
@@ -46,6 +46,10 @@ class Services(unittest.TestCase):
     @for_releases("0.4.0")
     def test_a_snapshot_and_the_commands_after_it_give_the_same_state(self, version):
         self.continue_after(version, lambda _: None, replayed=[COMMANDS_AFTER_SNAPSHOT])
+
+    @for_releases("0.8.0")
+    def test_an_early_snapshot_gives_the_same_state_without_a_replay(self, version):
+        self.continue_after(version, lambda _: None, replayed=[0], fixture="early")
 
     @for_releases("0.4.0")
     def test_the_log_alone_gives_the_same_state(self, version):
