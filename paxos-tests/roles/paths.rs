@@ -120,6 +120,18 @@ fn a_distant_node_that_was_cut_off_catches_up_under_load() {
 }
 
 #[test]
+fn one_overflow_of_a_queue_does_not_slow_a_distant_learner() {
+    for (latency, kib) in [(40, 700), (60, 1000)] {
+        run(&format!(
+            "{}; client 11 submits 20000 values of 1000 bytes; expect clients done within 9s; \
+             links take {latency}ms; pass 4s; learner 9 receives 100 Mbit/s behind {kib} KiB; \
+             start learner 9; expect all delivered within 4500ms",
+            unicast_nodes("calm", 4096)
+        ));
+    }
+}
+
+#[test]
 fn a_distant_learner_behind_a_policer_does_not_make_the_acceptors_flood_it() {
     for (latency, rate) in [(10, 2), (10, 8), (40, 2), (40, 8)] {
         run(&format!(
