@@ -1,5 +1,10 @@
-"""The rounds of the loads in which each process has a host of hosts/lab.py."""
+"""The rounds of the loads in which each process has a host of hosts/lab.py.
 
+Each load puts its hosts on the `stack` that it gets, which ends them after the last round.
+"""
+
+import contextlib
+import functools
 import itertools
 import re
 import subprocess
@@ -10,6 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from lab import TIMEOUT, Host, Lab, Process, values, wait_for
+from router import Router, Shape
 
 from .builds import Build, Failure
 from .schedule import Round, blaming, in_turn
@@ -17,11 +23,14 @@ from .schedule import Round, blaming, in_turn
 ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("proposer", 2)]
 ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
 LOSS_TIMEOUT, IDLE_SECONDS = 60, 2
+# The path to a distant learner, in seconds and bytes.
+ROUND_TRIP, LINK_RATE, QUEUES = 0.06, 100e6 / 8, (400_000, 500_000, 600_000, 750_000)
 MEMORY, PACKETS_SENT = r"VmRSS:\s*(\d+)", r"eth0:(?:\s*\d+\s){9}\s*(\d+)"
 
 
-def loss(lab: Lab, transport: str, percent: str) -> Round:
+def loss(stack: contextlib.ExitStack, transport: str, percent: str) -> Round:
     """The run of system/run_per_receiver_loss.sh, on hosts that last for all rounds."""
+    lab = stack.enter_context(Lab())
     hosts = plug(lab, len(ROLES))
     for host in hosts:
         # Without gso_max_segs, a sender's whole run of packets would be lost or kept as one.
@@ -81,8 +90,43 @@ def configuration(transport: str, first_port: int) -> str:
     return "\n".join(lines) + "\n"
 
 
-def idle(lab: Lab) -> Round:
+def distant_learner(stack: contextlib.ExitStack) -> Round:
+    """A new learner reads the log of one node, over a path without random loss.
+
+    The queue holds about one round trip, so a growing window overflows it once. Its size changes with
+    each round, because the effect depends on where the overflow falls.
+    """
+    lab = stack.enter_context(Lab())
+    reader, *free_hosts = [lab.host() for _ in range(3)]
+    router = stack.enter_context(contextlib.closing(Router(lab.hosts, Shape(ROUND_TRIP / 2))))
+    log, queues, ids = values("far", 15_000, 1000), itertools.cycle(QUEUES), itertools.count(10)
+
+    @functools.cache
+    def node_of(build: Build) -> tuple[Host, Path]:
+        host = free_hosts.pop()
+        conf = lab.dir / host.name / "paxos.conf"
+        start_nodes(build, [host], conf)
+        host.submit(conf, log, build.programs / "paxos")
+        return host, conf
+
+    def measure(queue: int, build: Build) -> float:
+        host, conf = node_of(build)
+        router.reshape(host, Shape(ROUND_TRIP / 2, LINK_RATE, queue))
+        begun = time.monotonic()
+        learner = reader.start("learner", next(ids), conf, program=build.programs / "paxos")
+        learner.prints(log)
+        seconds = time.monotonic() - begun
+        learner.stop()
+        clear([(reader, learner)])
+        router.take_traffic()  # The router would keep every packet.
+        return log.count("\n") / seconds
+
+    return lambda builds: in_turn(functools.partial(measure, next(queues)))(builds)
+
+
+def idle(stack: contextlib.ExitStack) -> Round:
     """Both builds wait at the same time, each on three hosts. These figures do not depend on speed."""
+    lab = stack.enter_context(Lab())
     all_hosts = plug(lab, 6)
     clusters = [all_hosts[:3], all_hosts[3:]]
 

@@ -27,6 +27,7 @@ VALUES = [Figure("values/s", is_more_better=True)]
 CALLS = [Figure("calls/s", is_more_better=True)]
 P50 = [Figure("p50, µs", is_more_better=False)]
 MILLIS = [Figure("ms", is_more_better=False)]
+WRITES = [Figure(f"{kind}, kB/s", is_more_better=False) for kind in ("small", "large", "ids")]
 IDLE = [Figure(unit, is_more_better=False) for unit in ("packets/s", "KiB", "KiB after a burst")]
 
 
@@ -62,9 +63,20 @@ LOADS = [
     python("lone", "one blocking call after the other, on one processor", P50, "latency"),
     Load("failover", "`paxos bench failover`: the pause after the leader's death", 25, MILLIS, "failover"),
     Load("catch-up", "`paxos bench catch-up`: a learner is 200,000 values behind", 25, VALUES, "catch_up"),
+    Load("distant", "a new learner, 60 ms away behind 100 Mbit/s", 50, VALUES, "distant_learner"),
+    Load(
+        "writes",
+        "what a node writes at two calls a second: with a small state, with 1 MB, with 20,000 request ids",
+        50,
+        WRITES,
+        "quiet_writes",
+        "small large ids",
+        (MODULE,),
+        lanes=6,
+    ),
     Load("idle", "three nodes as `paxos init` sets them up; the mean of a node", 44, IDLE, "idle"),
 ]
-LIMIT = 540  # All loads end within this many seconds, apart from their last rounds.
+LIMIT = 640  # All loads end within this many seconds, apart from their last rounds.
 
 
 def time_for(remaining: Sequence[Load], elapsed: float) -> float:

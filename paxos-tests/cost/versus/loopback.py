@@ -1,4 +1,4 @@
-"""The rounds of the loads on loopback. They run `paxos bench`, cost/typed.rs and python/compare.py."""
+"""The rounds of the loads on loopback. They run `paxos bench`, cost/typed.rs and programs of python/."""
 
 import compileall
 import contextlib
@@ -11,14 +11,14 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
 from .builds import SUITE, Build, Failure
-from .schedule import Round, in_slices, in_turn
+from .schedule import Round, blaming, in_slices, in_turn
 
-TIMEOUT = 40
+TIMEOUT, QUIET_SECONDS = 40, 30
 ports = itertools.cycle(range(10_000, 20_000, 10))
 
 
@@ -92,6 +92,32 @@ def python_calls(_: Build, measure: str) -> Round:
             yield at_the_leader
 
     return in_slices(start, 6)
+
+
+def quiet_writes(_: Build, *kinds: str) -> Round:
+    """All services of both builds run at the same time, because they mostly wait."""
+
+    def start(stack: contextlib.ExitStack, build: Build, kind: str) -> Callable[[], float]:
+        """Returns a function that gives the kB/s since now."""
+        job = [kind, next(ports), stack.enter_context(tempfile.TemporaryDirectory())]
+        command = ["env", f"PYTHONPATH={package(build)}", sys.executable, SUITE / "python/quiet.py", *job]
+        ask = stack.enter_context(server(command))
+        with blaming(build):
+            before, begun = ask("written"), time.monotonic()
+
+        def rate() -> float:
+            with blaming(build):
+                return (ask("written") - before) / 1000 / (time.monotonic() - begun)
+
+        return rate
+
+    def run(builds: Sequence[Build]) -> list[list[float]]:
+        with contextlib.ExitStack() as stack:
+            sides = [[start(stack, build, kind) for kind in kinds] for build in builds]
+            time.sleep(QUIET_SECONDS)
+            return [[rate() for rate in side] for side in sides]
+
+    return run
 
 
 def placement(is_lone_call: bool) -> list[str]:

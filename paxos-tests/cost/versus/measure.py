@@ -6,7 +6,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 
-from lab import Lab, sh
+from lab import sh
 
 from . import between_hosts, loopback
 from .builds import Build
@@ -20,8 +20,13 @@ ON_LOOPBACK: dict[str, Callable[..., Round]] = {
     "python_calls": loopback.python_calls,
     "failover": loopback.failover,
     "catch_up": loopback.catch_up,
+    "quiet_writes": loopback.quiet_writes,
 }
-BETWEEN_HOSTS: dict[str, Callable[..., Round]] = {"loss": between_hosts.loss, "idle": between_hosts.idle}
+BETWEEN_HOSTS: dict[str, Callable[..., Round]] = {
+    "loss": between_hosts.loss,
+    "distant_learner": between_hosts.distant_learner,
+    "idle": between_hosts.idle,
+}
 
 
 def main(builds: Sequence[Build], loads: Sequence[Load], rounds: int | None) -> int:
@@ -48,7 +53,7 @@ def compare(builds: Sequence[Build], load: Load, rounds: int | None, seconds: fl
     # After a failure the lab prints its logs, which do not belong in the table.
     with contextlib.redirect_stdout(sys.stderr), contextlib.ExitStack() as stack:
         if load.kind in BETWEEN_HOSTS:
-            run = BETWEEN_HOSTS[load.kind](stack.enter_context(Lab()), *load.arguments.split())
+            run = BETWEEN_HOSTS[load.kind](stack, *load.arguments.split())
         else:
             run = ON_LOOPBACK[load.kind](builds[0], *load.arguments.split())
         old, new = alternate(run, builds, rounds, seconds - (time.monotonic() - begun), load.lanes)
