@@ -22,7 +22,7 @@ from .schedule import Round, blaming, in_turn
 
 ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("proposer", 2)]
 ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
-LOSS_TIMEOUT, IDLE_SECONDS = 60, 2
+LOSS_TIMEOUT, IDLE_SECONDS, DISTANT_VALUES = 60, 2, 15_000
 # The path to a distant learner, in seconds and bytes.
 ROUND_TRIP, LINK_RATE, QUEUES = 0.06, 100e6 / 8, (400_000, 500_000, 600_000, 750_000)
 MEMORY, PACKETS_SENT = r"VmRSS:\s*(\d+)", r"eth0:(?:\s*\d+\s){9}\s*(\d+)"
@@ -99,7 +99,7 @@ def distant_learner(stack: contextlib.ExitStack) -> Round:
     lab = stack.enter_context(Lab())
     reader, *free_hosts = [lab.host() for _ in range(3)]
     router = stack.enter_context(contextlib.closing(Router(lab.hosts, Shape(ROUND_TRIP / 2))))
-    log, queues, ids = values("far", 15_000, 1000), itertools.cycle(QUEUES), itertools.count(10)
+    log, queues, ids = values("far", DISTANT_VALUES, 1000), itertools.cycle(QUEUES), itertools.count(10)
 
     @functools.cache
     def node_of(build: Build) -> tuple[Host, Path]:
@@ -119,7 +119,7 @@ def distant_learner(stack: contextlib.ExitStack) -> Round:
         learner.stop()
         clear([(reader, learner)])
         router.take_traffic()  # The router would keep every packet.
-        return log.count("\n") / seconds
+        return DISTANT_VALUES / seconds
 
     return lambda builds: in_turn(functools.partial(measure, next(queues)))(builds)
 
