@@ -1,8 +1,9 @@
 //! A counter that has the same value everywhere: `cargo run --example counter [ID paxos.conf]`.
 
-use paxos::{Config, Context, Node, Rejection, Service};
+use paxos::{Config, Context, FailureKind, Node, Rejection, Service};
 use serde::{Deserialize, Serialize};
-use std::time::Duration;
+use signal_hook::{consts::SIGTERM, iterator::Signals};
+use std::{sync::Arc, thread, time::Duration};
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 struct Counter {
@@ -28,15 +29,25 @@ impl Service for Counter {
 }
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
+    let mut signals = Signals::new([SIGTERM])?;
     let arguments: Vec<String> = std::env::args().collect();
     let node = match &arguments[1..] {
         [] => Node::open(&Config::single_node(), 1, "counter-data")?,
         [id, conf] => Node::open(&Config::load(conf)?, id.parse()?, format!("data-{id}"))?,
         _ => return Err("usage: counter [ID paxos.conf]".into()),
     };
-    let counter = node.service(Counter::default())?;
+    let counter = Arc::new(node.service(Counter::default())?);
+    let closing = Arc::clone(&counter); // Closing saves the state, and ends a call that waits.
+    thread::spawn(move || signals.forever().next().map(|_| closing.close()));
     loop {
-        println!("{}", counter.execute(&Command::Count, Duration::MAX)?);
-        std::thread::sleep(Duration::from_secs(1));
+        match counter.execute(&Command::Count, Duration::MAX) {
+            Ok(value) => println!("{value}"),
+            Err(error) => eprintln!("{error}"),
+        }
+        match counter.wait_failure(Duration::from_secs(1)) {
+            Ok(end) if end.kind() == FailureKind::Closed => return Ok(counter.close()?),
+            Ok(failure) => return Err(failure.into()),
+            Err(_) => continue,
+        }
     }
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # run_counter.sh DIR N: the counter example without arguments, across a restart. Then the same program on three hosts with
-# the files of `paxos init`: it counts to N, and goes on when the leader is killed. DIR is not used.
+# the files of `paxos init`: it counts to N, goes on when the leader is killed, and ends at SIGTERM even without a majority.
+# DIR is not used.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/../lib/run.sh"
@@ -49,7 +50,9 @@ kill_hard host1
 await has_counted $(($(numbers "${hosts[@]}" | wc -l) + 3)) "${hosts[@]}"
 start_counter host1 1 paxos.conf
 await has_counted $(($(numbers host1 | wc -l) + 1)) host1
-kill_hard "${hosts[@]}"
+kill_hard host2 host3
+sleep 1.5 # The next call waits by then.
+stop host1
 check "${hosts[@]}"
 say "one node counted across a restart, and three hosts to $(numbers "${hosts[@]}" | tail -n 1) across the loss of one"
 exit "$failed"
