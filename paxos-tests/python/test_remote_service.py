@@ -209,8 +209,8 @@ def test_a_lock_takes_the_object_like_a_remote(node):
 
 def test_a_call_without_a_gateway_ends_with_its_timeout(port, frozen):
     for url, text, outcome in [
-        (f"http://127.0.0.1:{port}", f"had no effect .*:{port}: .*refused", paxos.Outcome.NOT_SUBMITTED),
-        (frozen, "may still take effect .*timed out", paxos.Outcome.UNKNOWN),
+        (f"http://127.0.0.1:{port}", f"was not submitted .*:{port}: .*refused", paxos.Outcome.NOT_SUBMITTED),
+        (frozen, "may take effect .*timed out", paxos.Outcome.UNKNOWN),
     ]:
         office = Remote(url, timeout=0.05).service(Office)
         with pytest.raises(paxos.TimedOut, match=rf"no gateway has answered buy\(\), which {text}") as raised:

@@ -97,7 +97,7 @@ class RemoteMethod:
         self._method, self._owner, self._remote, self._threads = method, owner, remote, threads
         self._is_command, self.__doc__ = isinstance(method, Command), method.__doc__
         self._timeout = remote._timeout
-        self._key: bytes | None = None
+        self._key: str | None = None
 
     def __call__(self, /, *arguments: object, **keywords: object) -> Any:
         return self._decode(self._post(self._prepare(arguments, keywords)))
@@ -137,14 +137,15 @@ class RemoteMethod:
         body = _encode_post(method, method.bind(arguments, keywords))
         token = remote._write if self._is_command else remote._read
         headers = {**token, "Content-Type": "application/json"}
-        if self._is_command:  # http.client sends each character as one byte.
-            headers["Idempotency-Key"] = self._key.decode("latin-1") if self._key else str(uuid.uuid4())
         path = "/v1/commands" if self._is_command else "/v1/queries"
         request = _Request(path, body, headers, deadline_after(self._timeout), remote._current)
         request.has_effect = self._is_command
         return request
 
     def _post(self, request: _Request) -> bytes:
+        """Does all that releases the GIL, as drawing a key does. A loop would wait long to get it back."""
+        if self._is_command:
+            request.headers["Idempotency-Key"] = self._key or str(uuid.uuid4())
         request.gateway = self._remote._current  # Others may have left a gateway while this call was queued.
         try:
             _to_bytes(request.body or b"")  # A gateway may hang up on a long body, and leave it in doubt.
@@ -178,9 +179,10 @@ class RemoteMethod:
         return failed(kind(detail), outcome if self._is_command else Outcome.NOT_SUBMITTED)
 
     def _unanswered(self, cause: object, outcome: Outcome) -> Error:
-        effect = ", which may still take effect" if outcome is Outcome.UNKNOWN else ", which had no effect"
-        text = f"no gateway has answered {self._method.name}(){effect if self._is_command else ''} ({cause})"
-        return self._failed(TimedOut(text), outcome)
+        text = f"no gateway has answered {self._method.name}()"
+        if self._is_command:
+            text += ", which " + ("may take effect" if outcome is Outcome.UNKNOWN else "was not submitted")
+        return self._failed(TimedOut(f"{text} ({cause})"), outcome)
 
     def _failed(self, error: Error, outcome: Outcome) -> Error:
         """A query has an outcome only if its arguments are refused."""
@@ -238,9 +240,10 @@ def _known_part(node: Type, plain: Any) -> Any:
     return plain
 
 
-def _header_key(request_id: RequestKey) -> bytes:
+def _header_key(request_id: RequestKey) -> str:
     """A gateway hashes the key as a local call does. A key that no header can carry travels as its hash."""
     if isinstance(request_id, (str, uuid.UUID, RequestId)):
         request_id = str(request_id).encode()
     key = to_bytes(request_id)
-    return key if _HEADER_KEY.fullmatch(key) else hashlib.sha256(key).hexdigest().encode()
+    # http.client sends each character as one byte.
+    return key.decode("latin-1") if _HEADER_KEY.fullmatch(key) else hashlib.sha256(key).hexdigest()
