@@ -58,7 +58,9 @@ impl Replica {
     /// Takes the next step of a search that has a choice. `first` is the first command of the order.
     pub(super) fn prefer_peer(&mut self, now: Nanos, learner: &Learner, first: Position) -> Option<Action> {
         let (sessions, has_end) = (learner.sessions(), learner.has_read_to_end());
-        let has_first = |until| first.log_id != learner.log_id() || until > first.instance;
+        // A recovery or a restore may have lowered the saved positions, so any counts in a log that continues another.
+        let is_successor = !sessions.lineage.is_empty();
+        let has_first = |until| is_successor || until > first.instance;
         let mut saved = sessions.saved.of(self.needs.identity.name);
         let is_hopeless = has_end
             && (sessions.level < level::MEMBERS
