@@ -103,7 +103,7 @@ mod tests {
         assert_eq!(log.level(Notice::Returned { proposer: 2 }), Level::Info, "another one");
         assert_eq!([log.level(back), log.level(back)], [Level::Warn, Level::Info]);
         for (warning, end) in [
-            (Notice::NoMajority { heard: 1, acceptors: 3 }, Notice::Fit),
+            (Notice::NoMajority { heard: 1, blank: 0, acceptors: 3 }, Notice::Fit),
             (Notice::Stalled, Notice::Fit),
             (Notice::Full, Notice::Room),
             (Notice::Silent { role: Role::Acceptor, id: 3 }, Notice::Keeping { role: Role::Acceptor, id: 3 }),
@@ -125,18 +125,29 @@ mod tests {
         assert_eq!(log.level(Notice::Sees { until: 7 }), Level::Warn);
     }
 
+    /// What acceptor 1 of three says while acceptor 3 is not known to be blank.
+    fn waiting(blank: usize, helpers: usize) -> Notice {
+        Notice::StillBlank { others: 2, blank, helpers, needed: 2, with_past: None, absent: Some(3) }
+    }
+
+    #[test]
+    fn a_new_cluster_that_lacks_an_acceptor_is_told_to_start_it() {
+        let acceptor = waiting(1, 0).to_string();
+        assert!(acceptor.contains("needs all 3 acceptors to begin, so start acceptor 3,"));
+        let proposer = Notice::NoMajority { heard: 0, blank: 2, acceptors: 3 }.to_string();
+        assert!(proposer.contains("only 2 of 3 acceptors") && proposer.contains("start all acceptors"));
+    }
+
     #[test]
     fn an_acceptor_that_is_alone_says_so_and_on_loopback_names_the_setting() {
-        let alone = Notice::StillBlank { others: 2, blank: 0, helpers: 0, needed: 2, with_past: None };
-        assert!(alone.to_string().ends_with("because no other acceptor has answered"));
+        let alone = waiting(0, 0);
+        assert!(alone.to_string().contains("because no other acceptor has answered"));
         assert!(remedy(alone, true).contains("`interface`"));
         assert_eq!([remedy(alone, false), remedy(Notice::Full, true)], ["", ""]);
     }
 
     #[test]
     fn an_acceptor_that_waits_despite_enough_helpers_names_a_remedy() {
-        let waiting =
-            |blank, helpers| Notice::StillBlank { others: 2, blank, helpers, needed: 2, with_past: None };
         assert!(waiting(0, 2).to_string().contains("raise `suspect`"));
         assert!(waiting(0, 1).to_string().ends_with("have answered"));
         assert!(waiting(1, 2).to_string().contains("`paxos recover`"), "a helper has lost its log since");

@@ -74,8 +74,9 @@ pub enum Notice {
     Returned { proposer: u16 },
     /// This proposer has just started, and only `heard` of the `acceptors` answer so far.
     AwaitsMajority { heard: usize, acceptors: usize },
-    /// Only `heard` of the `acceptors` answer this proposer, which is no majority.
-    NoMajority { heard: usize, acceptors: usize },
+    /// Only `heard` of the `acceptors` answer this proposer, which is no majority. A further `blank` ones
+    /// answer, but have no log.
+    NoMajority { heard: usize, blank: usize, acceptors: usize },
     /// A majority answers this proposer, but nothing gets decided.
     Stalled,
     /// This process was not running for much of the time.
@@ -119,8 +120,15 @@ pub enum Notice {
     /// An acceptor has its memory, but others helped a later start of it that had none.
     Doubted,
     /// An acceptor still has no memory. This many of the `others` are `blank` too, and `helpers` of
-    /// the `needed` ones would help.
-    StillBlank { others: usize, blank: usize, helpers: usize, needed: usize, with_past: Option<u16> },
+    /// the `needed` ones would help. `absent` is the first of the others that is not heard to be blank.
+    StillBlank {
+        others: usize,
+        blank: usize,
+        helpers: usize,
+        needed: usize,
+        with_past: Option<u16>,
+        absent: Option<u16>,
+    },
     /// An acceptor is a member of this log: it may promise and vote.
     Member { log_id: u32, life: u64, how: MembershipOrigin },
     /// A member knows again everything that it may have accepted.
@@ -445,7 +453,12 @@ impl fmt::Display for Notice {
             Notice::AwaitsMajority { heard, acceptors } => {
                 write!(f, "waiting for a majority of the acceptors: {heard} of {acceptors} can vote so far")
             }
-            Notice::NoMajority { heard, acceptors } => write!(
+            Notice::NoMajority { heard: 0, blank: blank @ 1.., acceptors } if blank < acceptors => write!(
+                f,
+                "this proposer cannot lead, because it hears only {blank} of {acceptors} acceptors, and no \
+                 log has begun there. If the cluster is new, start all acceptors. If they run, check the network"
+            ),
+            Notice::NoMajority { heard, acceptors, .. } => write!(
                 f,
                 "this proposer cannot lead, because only {heard} of {acceptors} acceptors answer it and \
                  can vote; start the others, or check the network"
@@ -503,7 +516,15 @@ impl fmt::Display for Notice {
                  whether it voted then",
             ),
             Notice::StillBlank { others: 1.., blank: 0, helpers: 0, .. } => f.write_str(
-                "this acceptor still has no log and cannot vote, because no other acceptor has answered",
+                "this acceptor still has no log and cannot vote, because no other acceptor has answered. \
+                 If the cluster is new, start all acceptors",
+            ),
+            Notice::StillBlank { others, blank, helpers: 0, with_past: None, absent: Some(id), .. } => write!(
+                f,
+                "this acceptor still has no log and cannot vote. A new cluster with disks needs all {} \
+                 acceptors to begin, so start acceptor {id}{}, or check the network",
+                others + 1,
+                if blank + 1 == others { "" } else { " and the other missing ones" }
             ),
             Notice::StillBlank { others, blank, helpers, needed, .. } if helpers >= needed && blank + needed <= others => f.write_str(
                 "this acceptor still has no log and cannot vote, although enough acceptors have offered \
@@ -515,7 +536,7 @@ impl fmt::Display for Notice {
                 "this acceptor still has no log and cannot vote: {helpers} of the {needed} acceptors that \
                  it needs to rejoin have answered"
             ),
-            Notice::StillBlank { others, blank, helpers, needed, with_past } => {
+            Notice::StillBlank { others, blank, helpers, needed, with_past, .. } => {
                 write!(
                     f,
                     "this acceptor still has no log and cannot vote: {blank} of the {others} other \

@@ -108,20 +108,42 @@ fn missing_acceptors(voters: &[u16], of: AcceptorsHeard) -> String {
     let majority = voters.len() / 2 + 1;
     let silent = format!("nothing from {}", missing.join(", "));
     let forgetful = format!("no log yet at {}", blank.join(", "));
+    let may_be_new = !blank.is_empty() && !missing.is_empty() && blank.len() + missing.len() == voters.len();
+    let start = if may_be_new { ". If the cluster is new, start all its acceptors" } else { "" };
     if voters.len() - missing.len() < majority {
-        return format!("the leader hears no majority of the acceptors: {silent}");
+        return format!("the leader hears no majority of the acceptors: {silent}{start}");
     }
     if voters.len() - missing.len() - blank.len() < majority {
         let reason = if missing.is_empty() { forgetful } else { format!("{forgetful}, {silent}") };
         let remedy = if blank.len() >= majority {
-            ". If they have lost their disks, only `paxos recover` helps"
+            ". If a majority has lost its disks, only `paxos recover` helps"
         } else {
             ""
         };
-        return format!("no majority of the acceptors can vote: {reason}{remedy}");
+        return format!("no majority of the acceptors can vote: {reason}{start}{remedy}");
     }
     match missing.len() {
         0 => "the leader hears every acceptor; it is busy or cannot reach them".into(),
         _ => format!("the leader hears nothing from acceptor {}", missing.join(", ")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cluster_that_may_be_new_is_first_told_to_start_the_missing_acceptors() {
+        let reason = |heard, blank| missing_acceptors(&[1, 2, 3], AcceptorsHeard { heard, blank });
+        assert_eq!(
+            reason(0b011, 0b011),
+            "no majority of the acceptors can vote: no log yet at 1, 2, nothing from 3. If the cluster is new, \
+             start all its acceptors. If a majority has lost its disks, only `paxos recover` helps"
+        );
+        assert!(
+            reason(0b010, 0b010)
+                .ends_with("nothing from 1, 3. If the cluster is new, start all its acceptors")
+        );
+        assert!(!reason(0b111, 0b011).contains("new"), "acceptor 3 has a log");
     }
 }

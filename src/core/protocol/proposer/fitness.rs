@@ -88,7 +88,8 @@ impl Proposer {
     fn lack_majority(&mut self, now: Nanos, out: &mut Outbox) {
         let (heard, acceptors) =
             (self.acceptors.count_within(now, self.setup.suspect), self.acceptors.set.len());
-        let warning = Notice::NoMajority { heard, acceptors };
+        let blank = self.acceptors.blank_lately(now).count_ones() as usize;
+        let warning = Notice::NoMajority { heard, blank, acceptors };
         let why = match self.fitness.first_contact {
             FirstContact::Pending => {
                 self.fitness.first_contact = FirstContact::AwaitedSince(now);
