@@ -29,7 +29,7 @@ fn an_acceptor_remembers_beside_the_configuration_and_its_log_can_be_verified_me
     assert_eq!(file.permissions().mode() & 0o007, 0, "everybody may read the values");
     let (clean, text) = log(&cluster, "verify", &votes(&cluster, 1));
     assert!(clean && text.starts_with("acceptor 1 of cluster ") && text.ends_with("; clean\n"), "{text}");
-    let words = ["another acceptor uses this directory (acceptor 1, process ", "`%i`"];
+    let words = ["acceptor 1, or its node, is already running with this directory (process ", "stop"];
     let ended = cluster.role("acceptor", 1, &[]).fails();
     assert!(words.iter().all(|word| ended.stderr.contains(word)), "{}", ended.stderr);
     first.terminates();

@@ -312,6 +312,9 @@ fn lock(directory: &Path, who: &str) -> Result<File, DirectoryError> {
         Err(rustix::io::Errno::WOULDBLOCK) => {
             let mut holder = String::new();
             let _ = file.take(256).read_to_string(&mut holder); // without the text the name is just missing
+            if let Some(process) = holder.trim().strip_prefix(who).and_then(|rest| rest.strip_prefix(", ")) {
+                return Err(DirectoryError::RunsAlready { who: who.into(), process: process.into() });
+            }
             let holder = if holder.trim().is_empty() { "its process is unknown" } else { holder.trim() };
             return Err(DirectoryError::InUse { holder: holder.into() });
         }
@@ -339,6 +342,11 @@ pub enum DirectoryError {
          stands for the id)"
     )]
     InUse { holder: String },
+    #[error(
+        "{who}, or its node, is already running with this directory ({process}); close or stop that one \
+         first. A reloader or a second web worker also starts a program twice"
+    )]
+    RunsAlready { who: String, process: String },
 }
 
 fn refused(doing: &'static str) -> impl Fn(io::Error) -> DirectoryError + Copy {
@@ -718,6 +726,8 @@ mod tests {
             error.starts_with("another acceptor uses this directory") && error.contains(&holder),
             "{error}"
         );
+        let twice = Files::open(directory.path(), LENGTH, "acceptor 5").unwrap_err().to_string();
+        assert!(twice.contains("already running") && !twice.contains("`%i`"), "{twice}");
         assert_eq!(fs::metadata(directory.path().join("lock")).unwrap().permissions().mode() & 0o777, 0o600);
         drop(first);
         Files::open(directory.path(), LENGTH, "acceptor 6").unwrap();
