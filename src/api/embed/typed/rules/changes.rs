@@ -12,7 +12,12 @@ pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
         [(true, "command", &recorded.commands, &own.commands), (false, "state", &recorded.state, &own.state)]
     {
         ChangeFinder { recorded, own, is_command, seen: HashSet::new() }.compare(root, before, now).map_err(
-            |change| format!("this release does not fit the active version of the service: {change}"),
+            |change| {
+                format!(
+                    "this release does not fit the active version of the service: {change}. To discard all data \
+                     instead, stop the nodes and delete their directories"
+                )
+            },
         )?;
     }
     Ok(())
