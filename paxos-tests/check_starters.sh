@@ -9,7 +9,7 @@ here=$(dirname "$(readlink -f "$0")")
 scripts=$here/../scripts
 work=$(mktemp -d)
 trap 'rm -rf -- "$work"' EXIT
-unset CARGO_TARGET_DIR PAXOS_BIN
+unset CARGO_TARGET_DIR PAXOS_BIN WIRE_BIN
 failed=0 cases=0
 
 # expect WHAT EXPECTED FOUND
@@ -81,7 +81,7 @@ set -e
 echo "cargo $*"
 echo >>"$WORK/calls"
 cat
-if [[ $* == *"--profile roles "* ]]; then program=$CARGO_TARGET_DIR/roles/paxos; else program=$CARGO_TARGET_DIR/release/paxos; fi
+if [[ $* == *"--profile roles "* ]]; then program=$CARGO_TARGET_DIR/roles/${!#}; else program=$CARGO_TARGET_DIR/release/${!#}; fi
 exec 9>"$CARGO_TARGET_DIR/lock"
 flock 9
 if cmp -s src/main.rs "$program"; then exit; fi
@@ -156,6 +156,16 @@ expect "a build ends with its script" yes "$([[ -e $work/ended ]] && echo yes)"
 # shellcheck disable=SC2016 # for the stand-in, which kills the script that has started it
 DURING_BUILD='kill -KILL $STARTER $$' outcome bash -c 'STARTER=$$ exec "$@"' - "${learner[@]}" &>/dev/null
 expect "after a build that was killed" fifth,0,1,updating "$(outcome timeout 60 "${learner[@]}")"
+
+edit reader
+wire=$tree/scripts/wire.sh
+expect "wire.sh at first" reader,0,1,building "$(PAXOS_BIN=$work/program outcome "$wire" dump)"
+expect "wire.sh again" reader,0,0, "$(outcome "$wire" dump)"
+expect "where wire.sh builds" yes "$([[ -x $tree/target/roles/wire ]] && echo yes)"
+found=$(echo capture | WIRE_BIN=$work/program "$wire" dump - 'a b' | tail -n +2)
+expect "wire.sh hands on its arguments and stdin" $'[dump]\n[-]\n[a b]\ncapture' "$found"
+ln -s program "$work/wire"
+expect "the wire beside PAXOS_BIN" '[dump]' "$(PAXOS_BIN=$work/program "$wire" dump </dev/null | tail -n +2)"
 
 edit prepared
 expect "roles" ,0,1,updating "$(outcome "$start" roles)"

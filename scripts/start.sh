@@ -1,5 +1,6 @@
 #!/bin/sh
 # start.sh ROLE ID CONF [OPTION...]   becomes `paxos ROLE ID CONF [OPTION...]`, after a build if the source has changed
+# start.sh wire [ARGUMENT...]         becomes `wire [ARGUMENT...]` in the same way; wire.sh is short for this
 # start.sh roles                      builds only what the role scripts need, so that they start at once
 # start.sh build                      builds target/release/paxos, which has all commands, if the source has changed
 # start.sh rebuild                    lets cargo decide whether that program needs a build
@@ -7,14 +8,22 @@
 # acceptor.sh, proposer.sh, learner.sh and client.sh are this script with the role filled in. The program replaces the
 # shell (same process id) and CONF stays on its command line as the caller wrote it, so that a process can be found by it.
 # A role runs target/release/paxos if that is up to date. Otherwise it runs target/roles/paxos, which has only the four
-# roles and builds much sooner. PAXOS_BIN names another program to start; then nothing is built.
+# roles and builds much sooner. PAXOS_BIN names another program to start; then nothing is built. WIRE_BIN does the same
+# for `wire`, and defaults to a `wire` beside PAXOS_BIN.
 set -eu
 
 root=$(dirname "$(dirname "$(readlink -f "$0")")")
 target=${CARGO_TARGET_DIR:-$root/target}
 case $target in /*) ;; *) target=$PWD/$target ;; esac
-whole=$target/release/paxos
-quick=$target/roles/paxos
+# The package and its program, the variable that may name another program, and the features of the quick build.
+if [ "${1-}" = wire ]; then
+    name=wire variable=WIRE_BIN given=${WIRE_BIN-} features=tool
+    case ${PAXOS_BIN-} in */*) [ "$given" ] || [ ! -x "${PAXOS_BIN%/*}/wire" ] || given=${PAXOS_BIN%/*}/wire ;; esac
+else
+    name=paxos variable=PAXOS_BIN given=${PAXOS_BIN-} features=roles
+fi
+whole=$target/release/$name
+quick=$target/roles/$name
 
 note() { echo "start.sh: $*" >&2; }
 
@@ -41,7 +50,7 @@ build() {
     else
         if [ -x "$program" ]; then note "updating $program"; else note "building $program, which takes a few minutes"; fi
         # Cargo must neither write to a learner's stdout nor read the values that wait on a client's stdin.
-        (cd "$root" && CARGO_TARGET_DIR=$target exec cargo build "$@" -p paxos --bin paxos </dev/null >&2) &
+        (cd "$root" && CARGO_TARGET_DIR=$target exec cargo build "$@" -p $name --bin $name </dev/null >&2) &
         cargo=$!
         for signal in HUP INT TERM; do
             # shellcheck disable=SC2064 # each trap has its own signal
@@ -53,7 +62,7 @@ build() {
         else
             status=$?
             rm -f "$begun"
-            [ ! -x "$program" ] || note "the build has failed; PAXOS_BIN='$program' would run the earlier program"
+            [ ! -x "$program" ] || note "the build has failed; $variable='$program' would run the earlier program"
             exit $status
         fi
     fi
@@ -78,12 +87,12 @@ fall_back() {
     is_current "$program" || note "warning: $program is older than its source, and cannot be built because $1"
 }
 
-# choose_program: sets `program` to the one that runs the roles, and builds it if necessary.
+# choose_program: sets `program` to the one to run, and builds it if necessary.
 choose_program() {
-    if [ "${PAXOS_BIN-}" ]; then
-        program=$PAXOS_BIN
+    if [ "$given" ]; then
+        program=$given
         if ! command -v "$program" >/dev/null; then
-            note "PAXOS_BIN names '$program', which is not a program"
+            note "$variable names '$program', which is not a program"
             exit 127
         fi
     elif is_current "$whole"; then
@@ -91,7 +100,7 @@ choose_program() {
     elif is_current "$quick"; then
         program=$quick
     else
-        build "$quick" --profile roles --no-default-features --features roles
+        build "$quick" --profile roles --no-default-features --features $features
     fi
 }
 
@@ -105,13 +114,18 @@ roles)
     choose_program
     exit
     ;;
+wire)
+    shift
+    choose_program
+    exec "$program" "$@"
+    ;;
 build | rebuild)
-    [ "${PAXOS_BIN-}" ] || { [ "$role" = build ] && is_current "$whole"; } || build "$whole" --release
+    [ "$given" ] || { [ "$role" = build ] && is_current "$whole"; } || build "$whole" --release
     exit
     ;;
 -h | --help) exec sed -n '2,/^set /s/^# \{0,1\}//p' "$0" ;;
 *)
-    echo "usage: start.sh acceptor|proposer|learner|client ID CONF [OPTION...], or start.sh roles|build|rebuild" >&2
+    echo "usage: start.sh acceptor|proposer|learner|client ID CONF [OPTION...], start.sh wire ARGUMENT..., or start.sh roles|build|rebuild" >&2
     exit 2
     ;;
 esac
