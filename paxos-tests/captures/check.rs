@@ -1,6 +1,8 @@
 //! What the simulator's network carries, held against `wire check`: runs of every kind are found to be in order, as
 //! a whole capture and as what poor captures leave of them; and (with `--cfg planted`) planted bugs are found.
 
+#[cfg(not(planted))]
+mod explain;
 mod traces;
 
 #[cfg(not(planted))]

@@ -94,6 +94,17 @@ pub fn dumped(bytes: &[u8]) -> String {
     String::from_utf8(text).expect("text")
 }
 
+/// What `wire dump --explain` prints of these captures.
+#[cfg(not(planted))]
+pub fn explained(captures: &[Vec<u8>]) -> String {
+    let (inputs, mut text) = (captures.iter().flat_map(|bytes| input(bytes)).collect(), Vec::new());
+    let output = wire_tool::dump::Output::new(&mut text);
+    let (_, written) = wire_tool::explain::explain(inputs, &Default::default(), &output, &mut Silent);
+    written.expect("memory takes it");
+    drop(output);
+    String::from_utf8(text).expect("text")
+}
+
 /// What `wire story` tells of a capture.
 #[cfg(not(planted))]
 pub fn told(bytes: &[u8], subject: wire_tool::story::Subject) -> String {

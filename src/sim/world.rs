@@ -353,6 +353,11 @@ impl World {
         &self.ended
     }
 
+    /// Knows what was chosen, and has compared all output of the learners with it.
+    pub fn checker(&self) -> &Checker {
+        &self.checker
+    }
+
     /// Values that came out of the log.
     pub fn lines(&self) -> u64 {
         self.checker.lines()

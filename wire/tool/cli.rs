@@ -5,6 +5,7 @@ mod check;
 mod dump;
 mod flow;
 mod follow;
+mod polled;
 mod reopened;
 mod stat;
 mod story;
@@ -30,7 +31,7 @@ pub(crate) struct WireArgs {
 
 #[derive(Subcommand)]
 enum WireCommand {
-    /// Print one line per packet
+    /// Print one line per packet, or with --explain only the steps of Paxos
     Dump(Box<dump::DumpArgs>),
     /// Count packets, batches, delays, losses and changes of the leader
     Stat(Box<stat::StatArgs>),

@@ -4,7 +4,7 @@ mod depth;
 
 pub use depth::Depth;
 
-mod colour;
+pub(crate) mod colour;
 mod filter;
 pub(crate) mod json;
 mod lines;
@@ -18,6 +18,7 @@ pub(crate) use filter::values;
 pub use filter::{BallotId, Filter, InstanceFilter, SenderId};
 pub(crate) use merge::Merge;
 pub use merge::{CaptureInput, DatagramStream, StreamItem};
+pub(crate) use output::OutputHost;
 pub use output::{FlushFirst, Output};
 pub(crate) use selection::Selection;
 pub(crate) use unsealed::Unsealed;
@@ -27,7 +28,6 @@ use crate::outline::{FoundPart, Part, parts};
 use json::Json;
 pub(crate) use json::Object;
 use lines::LinePrinter;
-use output::OutputHost;
 use std::fmt;
 use std::io::{self, Write};
 use wire::Refusal;
@@ -66,7 +66,7 @@ pub trait Host {
     fn note_gaps(&mut self, _name: &str, _gaps: CaptureGaps) {}
     /// Called when the filter first leaves out a packet that it cannot judge.
     fn note_doubt(&mut self) {}
-    /// Called after the last packet, if the result omits something that could not be read.
+    /// Called if the result omits something that could not be read.
     fn warn(&mut self, _sentence: &str) {}
 }
 

@@ -16,13 +16,14 @@
 mod escape;
 mod event;
 mod gather;
-mod groups;
 mod html;
 mod layout;
 mod svg;
 
 use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, Filter, Host, SenderId};
+use crate::explain::Interpreter;
+use crate::sighting::{self, Sighting};
 use crate::text::TextBuffer;
 use gather::Gather;
 
@@ -71,8 +72,32 @@ pub fn flow(
     options: &FlowOptions,
     host: &mut dyn Host,
 ) -> (String, FlowSummary) {
+    draw(inputs, traces, options, host, &mut |sighting| sighting.wanted)
+}
+
+/// Like [`flow`], but draws only the packets for which `wire dump --explain` has a line, and few retries.
+pub fn explained_flow(
+    inputs: Vec<CaptureInput>,
+    traces: Vec<Option<SenderId>>,
+    options: &FlowOptions,
+    host: &mut dyn Host,
+) -> (String, FlowSummary) {
+    let mut interpreter = Interpreter::new(&options.filter);
+    draw(inputs, traces, options, host, &mut |sighting| interpreter.select(sighting))
+}
+
+fn draw(
+    inputs: Vec<CaptureInput>,
+    traces: Vec<Option<SenderId>>,
+    options: &FlowOptions,
+    host: &mut dyn Host,
+    select: &mut dyn FnMut(&Sighting) -> bool,
+) -> (String, FlowSummary) {
     let mut gather = Gather::new(traces, options.events_max);
-    let frames = crate::sighting::each(inputs, &options.filter, host, |sighting| gather.see(&sighting));
+    let frames = sighting::each(inputs, &options.filter, host, |mut sighting| {
+        sighting.wanted = select(&sighting);
+        gather.see(&sighting);
+    });
     let gathered = gather.finish();
     let mut text = TextBuffer::default();
     match options.format {

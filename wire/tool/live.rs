@@ -142,10 +142,14 @@ impl Read for Live {
         if self.given == self.capture.len() {
             self.capture.clear();
             self.given = 0;
-            while self.capture.is_empty() && !self.ended.load(Ordering::Relaxed) {
+            if !self.ended.load(Ordering::Relaxed) {
                 self.wait()?;
             }
             self.record_drops();
+            // The reader may have lines to print before it asks again.
+            if self.capture.is_empty() && !self.ended.load(Ordering::Relaxed) {
+                return Err(io::ErrorKind::WouldBlock.into());
+            }
         }
         let rest = &self.capture[self.given..];
         let length = rest.len().min(buffer.len());

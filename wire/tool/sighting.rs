@@ -42,24 +42,28 @@ impl<'a> Sighting<'a> {
     }
 }
 
-/// Calls `see` for every packet of the inputs, by time. A packet without an outline is shown only
-/// if the filter accepts it. Returns the frames that were skipped.
-pub fn each(
-    inputs: Vec<CaptureInput>,
-    filter: &Filter,
-    host: &mut dyn Host,
-    mut see: impl FnMut(Sighting),
-) -> SkippedFrames {
-    let (mut start_ns, mut wholes) = (None, Wholes::default());
-    let (mut selection, mut sealed) = (Selection::new(filter), 0);
-    let skipped = Merge::new(inputs).each(host, |file, datagram| {
-        let start = *start_ns.get_or_insert(datagram.time_ns);
+/// Finds the packets in one datagram after another.
+pub struct Sightings<'a> {
+    selection: Selection<'a>,
+    wholes: Wholes,
+    /// The time of the first datagram.
+    start_ns: Option<i64>,
+}
+
+impl<'a> Sightings<'a> {
+    pub fn new(filter: &'a Filter) -> Sightings<'a> {
+        Sightings { selection: Selection::new(filter), wholes: Wholes::default(), start_ns: None }
+    }
+
+    /// Calls `see` for every packet of a datagram. A packet without an outline is shown only if the filter
+    /// accepts it.
+    pub fn find(&mut self, file: usize, datagram: &CapturedDatagram, mut see: impl FnMut(Sighting)) {
+        let start = *self.start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
-        let in_time = filter.wants_time(time_ns);
+        let in_time = self.selection.filter.wants_time(time_ns);
         let mut comment = datagram.note.comment.as_deref();
         for FoundPart { part, bytes, is_bundled } in parts(datagram) {
-            let wanted = in_time && selection.select(&part);
-            sealed += u64::from(wanted && matches!(part, Part::Sealed(..)));
+            let wanted = in_time && self.selection.select(&part);
             let outline = match part {
                 Part::Packet(_) => Outline::of(bytes),
                 Part::Cut((_, outline)) => outline,
@@ -67,11 +71,28 @@ pub fn each(
                 Part::Malformed(_) => None,
             };
             if wanted || outline.is_some() {
-                let whole = if let Part::Packet(packet) = &part { wholes.complete(packet) } else { None };
+                let whole =
+                    if let Part::Packet(packet) = &part { self.wholes.complete(packet) } else { None };
                 let (comment, whole) = (comment.take(), whole.as_deref());
                 see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, is_bundled, whole });
             }
         }
+    }
+}
+
+/// Calls `see` for every packet of the inputs, by time. Returns the frames that were skipped.
+pub fn each(
+    inputs: Vec<CaptureInput>,
+    filter: &Filter,
+    host: &mut dyn Host,
+    mut see: impl FnMut(Sighting),
+) -> SkippedFrames {
+    let (mut sightings, mut sealed) = (Sightings::new(filter), 0);
+    let skipped = Merge::new(inputs).each(host, |file, datagram| {
+        sightings.find(file, datagram, |sighting| {
+            sealed += u64::from(sighting.wanted && matches!(sighting.part, Part::Sealed(..)));
+            see(sighting);
+        });
     });
     if sealed > 0 {
         host.warn(&format!(
@@ -79,6 +100,6 @@ pub fn each(
              --key FILE"
         ));
     }
-    selection.report(host);
+    sightings.selection.report(host);
     skipped
 }

@@ -18,6 +18,7 @@ use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, Filter, Host, SenderId};
 use crate::facts::{decided_until, led_ballot};
 use crate::outline::{Front, Part};
+use crate::requests::Requests;
 use crate::sighting::Sighting;
 use counts::PacketCounts;
 use hops::Hops;
@@ -32,6 +33,7 @@ pub struct Stat {
     files: Vec<String>,
     counts: PacketCounts,
     hops: Hops,
+    requests: Requests,
     packets: Timeline,
     values: Timeline,
     leaders: Vec<Leads>,
@@ -61,6 +63,7 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
         counts: PacketCounts::new(files.len()),
         files,
         hops: Hops::default(),
+        requests: Requests::default(),
         packets: Timeline::default(),
         values: Timeline::default(),
         leaders: Vec::new(),
@@ -78,6 +81,9 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
 
 impl Stat {
     fn see(&mut self, sighting: &Sighting) {
+        let packet = if let Part::Packet(packet) = &sighting.part { Some(packet) } else { None };
+        let cause =
+            sighting.outline.and_then(|outline| self.requests.cause(sighting.datagram, &outline, packet));
         if !sighting.wanted {
             return;
         }
@@ -90,6 +96,10 @@ impl Stat {
             return;
         };
         let Some(row) = self.counts.see(sighting, outline) else { return };
+        if cause.is_some_and(|request| request.is_comparison) {
+            row.compared += 1;
+            row.compared_bytes += u64::from(outline.header.length.get());
+        }
         let (first, last) = self.span_ns.unwrap_or((time_ns, time_ns));
         self.span_ns = Some((first.min(time_ns), last.max(time_ns)));
         self.packets.add(time_ns, 1);
@@ -116,7 +126,8 @@ impl Stat {
     }
 }
 
-/// Whether packets of this kind repair losses: they request what is missing, or carry it.
+/// Whether packets of this kind repair losses: they request what is missing, or carry it. Those
+/// of a comparison repair nothing.
 fn repairs(kind: Kind) -> bool {
     matches!(kind.whole(), Kind::CatchUp | Kind::Fetch | Kind::Repair)
 }

@@ -2,6 +2,14 @@
 
 use std::fmt::{self, Write};
 
+/// The remedy for packets that a capture has cut.
+pub const RECORD_WHOLE: &str = "record them whole (tcpdump -s 0, --trace-snap 0)";
+
+/// What a command says of a capture that has cut packets.
+pub fn cut_advice() -> String {
+    format!("the capture has cut long packets, with their values; {RECORD_WHOLE}")
+}
+
 /// Text that is printed when it is complete. `write!` into it cannot fail, so there is no error to
 /// handle.
 #[derive(Default)]

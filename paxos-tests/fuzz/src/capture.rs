@@ -9,6 +9,7 @@ use wire_tool::dump::{
     BallotId, CaptureInput, Depth, DumpFormat, DumpOptions, DumpSummary, Filter, FlushFirst, Host,
     InstanceFilter, Output, SenderId, dump,
 };
+use wire_tool::explain::{ExplainOptions, explain};
 use wire_tool::flow::{FlowOptions, PictureFormat, flow};
 use wire_tool::stat::{self, stat};
 use wire_tool::story::{Subject, find, tell};
@@ -41,6 +42,7 @@ pub fn capture(bytes: &[u8]) {
     let colour = dumped(vec![bytes], &DumpOptions { colour: true, ..DumpOptions::default() });
     assert_eq!((colour.summary, colour.text.lines().count()), (*summary, text.lines().count()));
 
+    explained(bytes);
     counted_and_drawn(bytes, summary.packets);
     checked(bytes);
 
@@ -61,6 +63,17 @@ pub fn capture(bytes: &[u8]) {
             "{}is not part of\n{text}",
             some.text
         );
+    }
+}
+
+/// Any bytes are explained in short lines, in which nothing acts on a terminal.
+fn explained(bytes: &[u8]) {
+    let mut text = Vec::new();
+    let options = ExplainOptions::default();
+    let (_, written) = explain(inputs(bytes), &options, &Output::new(&mut text), &mut Heard(Vec::new()));
+    written.expect("memory takes it");
+    for line in String::from_utf8(text).expect("it is text").lines() {
+        assert!(line.chars().count() < 400 && !line.chars().any(char::is_control), "{line:?}");
     }
 }
 

@@ -5,7 +5,7 @@ use super::{demand, fixed, records};
 use crate::address::{AddressField, address_field, address_of};
 use crate::layout::body;
 use crate::ranges::{ascend, print};
-use crate::{BallotField, Packet, RangeRecord, Refusal};
+use crate::{BallotField, Packet, RangeRecord, Refusal, Role};
 use core::fmt;
 use core::net::{IpAddr, Ipv4Addr, SocketAddr};
 use zerocopy::byteorder::big_endian::{U16, U64};
@@ -59,8 +59,21 @@ impl CatchUp {
         Ok((body, ranges))
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, ranges: &[RangeRecord]) -> fmt::Result {
-        write!(f, " have<{} missing ", self.have_until)?;
+    /// Whether a learner asks only for instances that it has delivered. It does so after an election, to
+    /// compare them with the new leader's. An acceptor that asks for such instances has lost them.
+    #[doc(hidden)]
+    pub fn is_comparison(&self, sender: Role, ranges: &[RangeRecord]) -> bool {
+        sender == Role::Learner && RangeRecord::all(ranges).all(|range| range.until <= self.have_until.get())
+    }
+
+    pub(crate) fn print(
+        &self,
+        f: &mut fmt::Formatter,
+        packet: &Packet,
+        ranges: &[RangeRecord],
+    ) -> fmt::Result {
+        let verb = if self.is_comparison(packet.sender.role, ranges) { "compares" } else { "missing" };
+        write!(f, " have<{} {verb} ", self.have_until)?;
         print(f, ranges)
     }
 }

@@ -2,13 +2,16 @@
 
 use super::captures::{self, name, say};
 use super::follow::Followed;
+use super::polled::PolledStdin;
 use super::write_error;
 use crate::capture::{self, Capture, CaptureGaps};
 use crate::dump::{
     CaptureInput, DatagramStream, Depth, DumpFormat, DumpOptions, DumpSummary, Filter, FlushFirst, Host,
     Output, dump,
 };
+use crate::explain::{ExplainOptions, explain};
 use crate::live::Live;
+use crate::text::cut_advice;
 use clap::ColorChoice;
 use signal_hook::consts::SIGINT;
 use std::io::{self, Read, Write};
@@ -27,6 +30,10 @@ Each line shows the seconds since the first packet of the cluster, the source, t
 the packet. Traces of processes (paxos --trace) also show the process and `in` or `out`. Brackets
 after a packet say why it was refused or not sent, and what the process missed before it.
 
+With --explain a line shows who takes which step: prepare, promise, accept, accepted, decided and a few
+more. It stands for all packets that say the same. A decision is printed only if the capture has the
+votes of a majority, or the leader's word. docs/reference/tracing.md lists the steps.
+
 --since and --until use the same seconds. A filter on the content of packets leaves out malformed
 ones. If the capture cut a packet, a filter sees only its kind and sender, and the instance and
 ballot of a 2a or value. A warning counts the cut or sealed packets that a filter could not judge.
@@ -38,7 +45,8 @@ links: Ethernet (with VLAN tags), Linux cooked v1 and v2, BSD loopback and raw I
 
 Examples:
   tcpdump -i lo -w run.pcap udp               record on loopback; end it with ^C
-  wire dump run.pcap
+  wire dump run.pcap --explain                only the protocol
+  wire dump run.pcap                          every packet
   wire dump a.pcap b.pcap --instance 7        what two hosts saw of one instance, by time
   wire dump run.pcap --kind 2a,2b --ballot 3.P1
   wire dump run.pcap --json | jq .kind        the objects are described in wire/tool/json.md
@@ -61,6 +69,10 @@ pub struct DumpArgs {
 
     #[command(flatten)]
     key: captures::KeyArg,
+
+    /// Print only the steps of Paxos, in its own words, with the values and each decision
+    #[arg(long, conflicts_with_all = ["verbose", "hex", "json", "malformed"])]
+    explain: bool,
 
     /// Print the header, the body and each record of a packet below its line
     #[arg(short, long)]
@@ -106,8 +118,13 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     };
     let output = Output::new(stdout.lock());
     let is_endless = args.follow || args.live.is_some();
-    let mut host =
-        Patient { is_endless, talk: captures::Talk::default(), ended: Arc::default(), output: &output };
+    let mut host = Patient {
+        is_endless,
+        pause: if args.live.is_some() { Duration::ZERO } else { LOOK },
+        talk: captures::Talk::default(),
+        ended: Arc::default(),
+        output: &output,
+    };
     if is_endless {
         // The second ^C ends the process even if it is blocked on its output.
         signal_hook::flag::register_conditional_shutdown(SIGINT, 130, host.ended.clone())
@@ -129,6 +146,8 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     for path in &args.files {
         let stream = if args.follow {
             follow(path, &host.ended, &output)
+        } else if args.explain && args.files.len() == 1 && captures::is_stdin(path) {
+            captures::open(path, 0).map(|_| capture_of(PolledStdin, &output))
         } else {
             captures::open(path, inputs.len()).map(|reader| capture_of(reader, &output))
         };
@@ -143,14 +162,36 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     if inputs.is_empty() {
         return Ok(ExitCode::FAILURE);
     }
-    let (summary, written) = dump(inputs, &options, &output, &mut host);
+    let (summary, written) = if args.explain {
+        let is_live = is_endless || !args.files.iter().all(|path| captures::is_file(path));
+        let options = ExplainOptions { filter: options.filter, colour: options.colour, is_live };
+        let (summary, written) = explain(inputs, &options, &output, &mut host);
+        let is_silent = host.talk.failed && summary.is_empty();
+        (if is_silent { Vec::new() } else { vec![summary.to_string()] }, written)
+    } else {
+        let (summary, written) = dump(inputs, &options, &output, &mut host);
+        let is_silent = host.talk.failed && summary == DumpSummary::default();
+        (if is_silent { Vec::new() } else { sentences(summary, options.format) }, written)
+    };
     match written {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => return Err(write_error(&error)),
-        Ok(()) if !host.talk.failed || summary != DumpSummary::default() => say(&summary.to_string()),
-        _ => {}
+        Ok(()) => summary.iter().for_each(|sentence| say(sentence)),
+        Err(_) => {}
     }
     host.talk.report_omissions();
     Ok(if host.talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+}
+
+/// The summary of a plain dump, and how to see more.
+fn sentences(summary: DumpSummary, format: DumpFormat) -> Vec<String> {
+    let mut sentences = vec![summary.to_string()];
+    if summary.frames.truncated > 0 {
+        sentences.push(cut_advice());
+    }
+    if summary.packets > 0 && format == DumpFormat::Lines {
+        sentences.push("--explain prints only the steps of Paxos, with the values and each decision".into());
+    }
+    sentences
 }
 
 fn follow<'a, W: Write>(
@@ -183,6 +224,8 @@ fn capture_of<'a, W: Write>(input: impl Read + 'a, output: &'a Output<W>) -> Box
 struct Patient<'a, W> {
     /// Only a signal ends the dump, so the first gap of an input is reported at once.
     is_endless: bool,
+    /// How long it waits. --live has waited already, and stamps each packet when it reads it.
+    pause: Duration,
     talk: captures::Talk,
     ended: Arc<AtomicBool>,
     output: &'a Output<W>,
@@ -209,12 +252,12 @@ impl<W: Write> Host for Patient<'_, W> {
     }
 
     fn warn(&mut self, sentence: &str) {
-        self.talk.warn(sentence);
+        if self.is_endless { say(sentence) } else { self.talk.warn(sentence) }
     }
 
     fn wait(&mut self) -> bool {
         let written = self.output.flush();
-        std::thread::sleep(LOOK);
+        std::thread::sleep(self.pause);
         written && !self.ended.load(Ordering::Relaxed)
     }
 }

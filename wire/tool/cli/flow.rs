@@ -2,7 +2,8 @@
 
 use super::captures::{CaptureArgs, Talk, name, say};
 use crate::dump::{Filter, SenderId};
-use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
+use crate::flow::{FlowOptions, FlowSummary, PictureFormat, explained_flow, flow};
+use crate::text::cut_advice;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
@@ -22,6 +23,7 @@ by words, drag and zoom.
 
 Examples:
   wire flow run.pcap -o run.html
+  wire flow run.pcap --explain -o paxos.svg
   wire flow run.pcap --since 1.05 --until 1.06 -o one.svg
   wire flow run.pcap --instance 7 -o - >seven.svg
   wire flow traces/*.pcapng -o losses.html";
@@ -35,6 +37,10 @@ pub struct FlowArgs {
     /// Write the picture to FILE.svg, or a page to FILE.html; - is standard output, as SVG
     #[arg(short, long, value_name = "FILE", value_parser = target)]
     output: Target,
+
+    /// Draw only the steps of Paxos, which wire dump --explain prints
+    #[arg(long)]
+    explain: bool,
 
     /// Draw at most this many packets one by one
     #[arg(long, value_name = "COUNT", default_value_t = 1500, value_parser = clap::value_parser!(u32).range(10..=20_000))]
@@ -98,7 +104,8 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
         title: args.title.unwrap_or_else(named),
     };
     let filtered = options.filter != Filter::default();
-    let (text, summary) = flow(inputs, traces, &options, &mut talk);
+    let draw = if args.explain { explained_flow } else { flow };
+    let (text, summary) = draw(inputs, traces, &options, &mut talk);
     match args.output.path {
         None => super::print(&text)?,
         Some(path) => {
@@ -107,6 +114,9 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
         }
     };
     say(&told(&summary, filtered));
+    if summary.frames.truncated > 0 {
+        say(&cut_advice());
+    }
     talk.report_omissions();
     Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
 }

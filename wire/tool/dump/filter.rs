@@ -100,11 +100,19 @@ impl Filter {
             && self.until_ns.is_none_or(|until| time_ns < until)
     }
 
+    pub(crate) fn wants_instance(&self, instance: u64) -> bool {
+        self.instances.is_none_or(|wanted| wanted.contains(instance))
+    }
+
+    pub(crate) fn wants_ballot(&self, ballot: Ballot) -> bool {
+        self.ballot.is_none_or(|wanted| wanted.is(ballot))
+    }
+
     /// `continues_match`: the packet is a later fragment of an entry of one of the `clients`.
     pub(super) fn judge(&self, part: &Part, continues_match: bool) -> FilterMatch {
         match part {
             Part::Packet(packet) => FilterMatch::from(
-                self.wants_front(packet.kind, packet.sender)
+                self.wants_front(packet.kind, packet.sender.into())
                     && self.instances.is_none_or(|wanted| instances(packet).any(|range| wanted.meets(range)))
                     && self.ballot.is_none_or(|wanted| wanted.is_in(packet))
                     && (self.clients.is_empty() || continues_match || self.names_client_of(packet)),
@@ -140,7 +148,7 @@ impl Filter {
             Kind::Submit => self.clients.contains(&outline.sender.id).into(),
             _ => unknown_if(kind == Kind::Ack),
         });
-        let front = self.wants_front(outline.kind, outline.sender).into();
+        let front = self.wants_front(outline.kind, outline.sender.into()).into();
         let own = [instance, ballot, client].into_iter().flatten().fold(front, FilterMatch::min);
         if kind == Kind::Bundle && self.may_want_bundled(outline.sender) {
             return own.max(FilterMatch::Unknown);
@@ -155,10 +163,10 @@ impl Filter {
             && (self.from.is_empty() || self.from.iter().any(|sender| sender.id == carrier.id))
     }
 
-    fn wants_front(&self, kind: Kind, sender: ProcessId) -> bool {
+    pub(crate) fn wants_front(&self, kind: Kind, sender: SenderId) -> bool {
         !self.malformed
             && (self.kinds.is_empty() || self.kinds.contains(&kind) || self.kinds.contains(&kind.whole()))
-            && (self.from.is_empty() || self.from.contains(&sender.into()))
+            && (self.from.is_empty() || self.from.contains(&sender))
     }
 
     fn looks_into_packets(&self) -> bool {

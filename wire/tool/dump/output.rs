@@ -25,12 +25,12 @@ impl<W: Write> Output<W> {
     }
 
     /// Lets `print` append to the buffer.
-    pub(super) fn with(&self, print: impl FnOnce(&mut String)) {
+    pub(crate) fn with(&self, print: impl FnOnce(&mut String)) {
         print(&mut self.0.borrow_mut().text);
     }
 
     /// Returns false if writing has failed.
-    pub(super) fn flush_when_full(&self) -> bool {
+    pub(crate) fn flush_when_full(&self) -> bool {
         self.0.borrow().text.len() < FULL || self.flush()
     }
 
@@ -46,7 +46,7 @@ impl<W: Write> Output<W> {
     }
 
     /// Writes the buffer. Returns the first error since the start.
-    pub(super) fn finish(&self) -> io::Result<()> {
+    pub(crate) fn finish(&self) -> io::Result<()> {
         self.flush();
         self.0.borrow_mut().failed.take().map_or(Ok(()), Err)
     }
@@ -74,7 +74,7 @@ impl<R: Read, W: Write> Read for FlushFirst<'_, R, W> {
 
 /// A host that hears of failed inputs only while the output works. Afterwards [`FlushFirst`] ends each
 /// input wherever it is, which is no fault of the input.
-pub(super) struct OutputHost<'a, W> {
+pub(crate) struct OutputHost<'a, W> {
     pub host: &'a mut dyn Host,
     pub output: &'a Output<W>,
 }

@@ -3,6 +3,7 @@
 use super::Host;
 use super::filter::{Filter, FilterMatch};
 use crate::outline::Part;
+use crate::text::RECORD_WHOLE;
 use std::collections::BTreeSet;
 use wire::{Ballot, Body, Packet};
 
@@ -43,10 +44,9 @@ impl<'a> Selection<'a> {
 
     /// Warns of the packets that were left out although they may match.
     pub fn report(&self, host: &mut dyn Host) {
-        for (count, state, remedy) in [
-            (self.sealed, "sealed", "open them with --key FILE"),
-            (self.cut, "truncated", "record them whole (tcpdump -s 0, --trace-snap 0)"),
-        ] {
+        for (count, state, remedy) in
+            [(self.sealed, "sealed", "open them with --key FILE"), (self.cut, "truncated", RECORD_WHOLE)]
+        {
             if count > 0 {
                 host.warn(&format!(
                     "the filters left out {count} of the {state} packets, which may match; {remedy}"

@@ -2,7 +2,7 @@
 //! ones.
 
 use super::event::{DrawnEvent, Outcome, Receipt, shortened};
-use super::groups::{Addresses, Audience};
+use crate::addresses::{Addresses, Audience};
 use crate::dump::SenderId;
 use crate::facts::led_ballot;
 use crate::outline::{Front, Outline, Part};

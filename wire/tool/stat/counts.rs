@@ -29,6 +29,9 @@ pub struct KindCounts {
     pub repeats: u64,
     /// Packets that the capture cut. Only their header is known, and its tag cannot be checked.
     pub cut: u64,
+    /// The packets that belong to a learner's comparison after an election, and their bytes.
+    pub compared: u64,
+    pub compared_bytes: u64,
     /// The entries in 2a and value packets.
     pub entries: u64,
     pub entry_bytes: u64,
@@ -44,6 +47,8 @@ impl KindCounts {
         self.again += other.again;
         self.repeats += other.repeats;
         self.cut += other.cut;
+        self.compared += other.compared;
+        self.compared_bytes += other.compared_bytes;
         self.entries += other.entries;
         self.entry_bytes += other.entry_bytes;
         self.ranges += other.ranges;

@@ -28,7 +28,9 @@ pub fn json(stat: &Stat) -> String {
     let rows = stat.counts.rows.iter();
     object.number(
         "repair_bytes",
-        rows.filter(|((_, kind), _)| repairs(*kind)).map(|(_, row)| row.bytes).sum::<u64>(),
+        rows.filter(|((_, kind), _)| repairs(*kind))
+            .map(|(_, row)| row.bytes - row.compared_bytes)
+            .sum::<u64>(),
     );
     object.number("malformed", stat.malformed);
     object.number("cut_short", stat.cut_short);

@@ -4,7 +4,7 @@ use super::counts::KindCounts;
 use super::hops::Distribution;
 use super::{Leads, Stat, repairs};
 use crate::dump::SenderId;
-use crate::text::{RelativeTime, TextBuffer};
+use crate::text::{RelativeTime, TextBuffer, cut_advice};
 use hdrhistogram::Histogram;
 
 /// A line of cells.
@@ -111,13 +111,21 @@ fn repair(stat: &Stat) -> String {
         total(stat.counts.rows.iter().filter(|((_, kind), _)| sort(*kind)).map(|(_, row)| row))
     };
     let repair = of(repairs);
-    let share = 100.0 * repair.bytes as f64 / all.bytes.max(1) as f64;
-    format!(
+    let share = 100.0 * (repair.bytes - repair.compared_bytes) as f64 / all.bytes.max(1) as f64;
+    let count = |row: KindCounts| number(row.packets - row.compared);
+    let mut text = format!(
         "repairs: {} catch-up, {} fetch, {} value; {share:.1} % of the bytes\n",
-        number(of(|kind| kind == wire::Kind::CatchUp).packets),
-        number(of(|kind| kind == wire::Kind::Fetch).packets),
-        number(of(|kind| kind.whole() == wire::Kind::Repair).packets),
-    )
+        count(of(|kind| kind == wire::Kind::CatchUp)),
+        count(of(|kind| kind == wire::Kind::Fetch)),
+        count(of(|kind| kind.whole() == wire::Kind::Repair)),
+    );
+    if repair.compared > 0 {
+        let (compared, plural) = (number(repair.compared), plural(repair.compared));
+        text += &format!(
+            "comparisons: {compared} packet{plural}, with which learners check a new leader's log\n"
+        );
+    }
+    text
 }
 
 fn sizes(stat: &Stat) -> String {
@@ -157,11 +165,14 @@ fn over_time(stat: &Stat) -> String {
     writeln!(text, "packets  |{}|  at most {}", packets.line(), most(packets.counts()));
     writeln!(text, "values   |{}|  at most {}", values.line(), most(values.counts()));
     let quorum = hops.quorum_size();
+    let values = match (hops.values, hops.chosen_unseen) {
+        (count, 0) => format!("{} value{}", number(count), plural(count)),
+        (0, _) => "an unknown number of values".into(),
+        (count, _) => format!("at least {} value{}", number(count), plural(count)),
+    };
     writeln!(
         text,
-        "{} value{} in {} instance{} chosen by a majority (of {quorum}), as far as seen; told decided: below {}",
-        number(hops.values),
-        plural(hops.values),
+        "{values} in {} instance{} chosen by a majority (of {quorum}), as far as seen; told decided: below {}",
         number(hops.chosen),
         plural(hops.chosen),
         number(stat.decided_until),
@@ -172,6 +183,9 @@ fn over_time(stat: &Stat) -> String {
             text,
             "of {unseen} of these instances the 2a is not to be seen, or not whole, so neither how many values it held"
         );
+    }
+    if stat.frames.truncated > 0 {
+        writeln!(text, "{}", cut_advice());
     }
     text.0
 }

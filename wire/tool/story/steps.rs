@@ -1,19 +1,18 @@
 //! Selects the packets of a story, and says what each of them means.
 
+mod lines;
 mod summary;
 
 use super::{StoryScope, Subject};
 use crate::facts::{EntryId, decided_until, entry_ids, instances};
 use crate::outline::{Front, Outline, Part};
+use crate::requests::Requests;
 use crate::sighting::Sighting;
-use crate::text::{RelativeTime, TextBuffer};
+use crate::votes::{Majority, Stances};
+use lines::{Repeatable, StoryLines};
 use std::collections::{BTreeMap, BTreeSet};
-use wire::judge::instances::{Stance, Vote, together};
-use wire::{Ballot, Batch, Body, LIVES_MAX, Packet, Phase2b, Role, SessionStatus, flags};
+use wire::{Ballot, Batch, Body, Packet, Phase2b, Role, SessionStatus, flags};
 use zerocopy::byteorder::big_endian::U64;
-
-/// How many lives of acceptors are distinguished.
-const STANCES: usize = 256;
 
 /// One ballot's proposal for one instance.
 #[derive(Default)]
@@ -21,7 +20,8 @@ struct Proposed {
     at: Option<i128>,
     /// `None` until a complete packet shows them.
     entries: Option<Vec<EntryId>>,
-    votes: heapless::Vec<Vote, 32>,
+    /// Indices of [`Stances`].
+    votes: heapless::Vec<u16, 32>,
     /// When a majority of votes had been seen.
     quorum: Option<i128>,
 }
@@ -29,7 +29,8 @@ struct Proposed {
 pub struct Teller<'a> {
     subject: Subject,
     found: &'a StoryScope,
-    text: TextBuffer,
+    lines: StoryLines,
+    requests: Requests,
     /// The packets seen so far. Several captures may contain the same.
     seen: BTreeSet<(Role, u16, u64, u64)>,
     again: u64,
@@ -38,7 +39,7 @@ pub struct Teller<'a> {
     proposed: BTreeMap<(u32, u64, Ballot), Proposed>,
     retransmitted: u64,
     repeated_votes: u64,
-    stances: Vec<Stance>,
+    stances: Stances,
     /// Processes that have shown that they know it to be decided.
     knows: BTreeSet<(Role, u16, u64, u64)>,
     /// Starts of acceptors that have shown that they keep it no more.
@@ -53,7 +54,8 @@ impl<'a> Teller<'a> {
         Teller {
             subject,
             found,
-            text: TextBuffer::default(),
+            lines: StoryLines::default(),
+            requests: Requests::default(),
             seen: BTreeSet::new(),
             again: 0,
             submitted: BTreeMap::new(),
@@ -61,17 +63,13 @@ impl<'a> Teller<'a> {
             proposed: BTreeMap::new(),
             retransmitted: 0,
             repeated_votes: 0,
-            stances: Vec::new(),
+            stances: Stances::default(),
             knows: BTreeSet::new(),
             trimmed: BTreeSet::new(),
             first_repair: None,
             acknowledged: BTreeMap::new(),
             delivered: BTreeMap::new(),
         }
-    }
-
-    fn line(&mut self, time_ns: i128, what: &str, packet: &dyn std::fmt::Display) {
-        writeln!(self.text, "{:12}  {what:<26}  {packet}", RelativeTime(time_ns));
     }
 
     /// The instances of the story that the packet names.
@@ -82,8 +80,7 @@ impl<'a> Teller<'a> {
 
     fn has_voted(&self, proposal: (u32, u64, Ballot), acceptor: u16, life: u64) -> bool {
         let votes = self.proposed.get(&proposal).map(|proposed| &proposed.votes);
-        let mut known = votes.into_iter().flatten().map(|vote| &self.stances[usize::from(vote.stance)]);
-        known.any(|known| (known.acceptor, known.life) == (acceptor, life))
+        votes.into_iter().flatten().any(|stance| self.stances.voter(*stance) == (acceptor, life))
     }
 
     pub fn see(&mut self, sighting: &Sighting) {
@@ -94,18 +91,35 @@ impl<'a> Teller<'a> {
         let sender = outline.sender;
         let stamp = (sender.role, sender.id, sender.incarnation, outline.sequence);
         let again = self.seen.contains(&stamp);
-        let Some(what) = self.meaning(time_ns, outline, packet, again) else { return };
+        let what = match self.requests.cause(sighting.datagram, outline, packet) {
+            Some(request) if request.is_comparison => self.comparison(outline, packet),
+            _ => self.meaning(time_ns, outline, packet, again),
+        };
+        let Some(what) = what else { return };
         if again {
             self.again += 1;
             return;
         }
         self.seen.insert(stamp);
+        let step = Repeatable::of(what, outline, packet.map(|packet| (packet, self.named(packet))));
         let Some(packet) = packet else {
-            return self.line(time_ns, &what, &format_args!("{outline} (cut)"));
+            return self.lines.fold(time_ns, step, &format_args!("{outline} (cut)"));
         };
-        self.line(time_ns, &what, packet);
+        self.lines.fold(time_ns, step, packet);
         if let Body::Phase2b(body, lives, _) = packet.body {
             self.votes(time_ns, packet, body, lives);
+        }
+    }
+
+    /// What a packet of a learner's comparison means for the story. Nothing was lost.
+    fn comparison(&self, outline: &Outline, packet: Option<&Packet>) -> Option<String> {
+        match outline.front {
+            Front::Repair { instance, .. } if self.found.instances.contains(&instance) => {
+                Some("sent for comparison".into())
+            }
+            _ => {
+                packet.filter(|packet| !self.named(packet).is_empty()).map(|_| "wanted for comparison".into())
+            }
         }
     }
 
@@ -257,40 +271,24 @@ impl<'a> Teller<'a> {
 
     fn votes(&mut self, time_ns: i128, packet: &Packet, body: &Phase2b, lives: &[U64]) {
         let (sender, ballot, life) = (packet.sender, body.ballot.get(), body.life.get());
-        let stance = Stance {
-            acceptor: sender.id,
-            incarnation: sender.incarnation,
-            life,
-            lives: lives.iter().take(LIVES_MAX).map(|life| life.get()).collect(),
-            index: lives.iter().position(|known| known.get() == life),
-        };
-        let at = match self.stances.iter().position(|known| *known == stance) {
-            Some(at) => at,
-            None if self.stances.len() < STANCES => {
-                self.stances.push(stance);
-                self.stances.len() - 1
-            }
-            None => return,
-        };
-        let majority = self.found.acceptors / 2 + 1;
+        let Some(stance) = self.stances.note(sender, life, lives) else { return };
         for instance in self.named(packet) {
             let proposed = self.proposed.entry((packet.header.log.get(), instance, ballot)).or_default();
-            if proposed.votes.iter().any(|vote| usize::from(vote.stance) == at) {
+            if proposed.votes.contains(&stance) {
                 continue;
             }
-            let vote = Vote::new(at as u16, packet.header.sequence());
-            let _ = proposed.votes.push(vote); // so many are enough
-            let votes = together(&proposed.votes, &self.stances);
-            if proposed.quorum.is_none() && self.found.acceptors > 0 && votes.len() >= majority {
+            let _ = proposed.votes.push(stance); // so many are enough
+            if proposed.quorum.is_none()
+                && let Some(Majority { voters, acceptors }) = self.stances.majority(&proposed.votes)
+            {
                 proposed.quorum = Some(time_ns);
-                let who: Vec<String> = votes.iter().map(|id| format!("A{id}")).collect();
+                let who: Vec<String> = voters.iter().map(|id| format!("A{id}")).collect();
                 let what = format!(
-                    "instance {instance}: {} of {} voted in {ballot}: {}",
-                    votes.len(),
-                    self.found.acceptors,
+                    "instance {instance}: {} of {acceptors} voted in {ballot}: {}",
+                    voters.len(),
                     who.join(", ")
                 );
-                self.line(time_ns, "DECIDED", &what);
+                self.lines.add(time_ns, "DECIDED", &what);
             }
         }
     }

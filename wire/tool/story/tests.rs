@@ -4,8 +4,8 @@ use super::*;
 use crate::capture::samples::{PcapFile, frame, udp};
 use crate::capture::{self, ByteOrder, Capture, LinkType};
 use wire::{
-    Ack, AckRecord, Ballot, Checkpoint, EntryHeader, FixedBody, Layout, Phase2a, Phase2b, ProcessId, Range,
-    RangeRecord, Repair, Role, Stamp, Submit, flags,
+    Ack, AckRecord, Ballot, CatchUp, Checkpoint, EntryHeader, FixedBody, Layout, Phase2a, Phase2b, ProcessId,
+    Range, RangeRecord, Repair, Role, Stamp, Submit, flags,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
@@ -177,6 +177,32 @@ fn repeats_and_repairs_are_called_what_they_are() {
     for what in ["proposed again", "repaired", "told as accepted", "1 × proposed again in the same ballot"] {
         assert!(told.contains(what), "{what}: {told}");
     }
+}
+
+#[test]
+fn the_retries_of_a_step_share_a_line() {
+    let made = (0..50).fold(Made::new(), |made, _| made.submits(1, "a\n").proposes(1, 1, "a\n"));
+    let told = made.story(Subject::Instance(1));
+    let lines: Vec<&str> = told.lines().take_while(|line| !line.is_empty()).collect();
+    assert_eq!(lines.len(), 4, "{told}");
+    assert!(lines[2].contains("0.002000  submitted again ×49  "), "{told}");
+    assert!(told.contains("49 × submitted again"), "{told}");
+}
+
+#[test]
+fn a_learners_comparison_is_no_loss_but_an_acceptors_request_is() {
+    let (range, body) =
+        (RangeRecord::new(Range::new(1, 2)), Repair { instance: 1.into(), ballot: BALLOT.into() });
+    let told = |asker| {
+        let made = Made::new().packet(asker, 1, 0, &CatchUp { have_until: 2.into() }, &[range.as_bytes()]);
+        made.packet(Role::Proposer, 1, flags::DECIDED, &body, &[]).story(Subject::Instance(1))
+    };
+    let (learner, acceptor) = (told(Role::Learner), told(Role::Acceptor));
+    assert!(
+        learner.contains("L1 catch-up have<2 compares [1..2)") && learner.contains("sent for comparison")
+    );
+    assert!(!learner.contains("miss") && !learner.contains("repair"), "{learner}");
+    assert!(acceptor.contains("missed") && acceptor.contains("repaired"), "{acceptor}");
 }
 
 #[test]

@@ -8,8 +8,8 @@ use std::collections::BTreeSet;
 
 impl Teller<'_> {
     /// Returns the story and its summary.
-    pub fn finish(mut self, captures: usize) -> String {
-        let mut to = std::mem::take(&mut self.text);
+    pub fn finish(self, captures: usize) -> String {
+        let mut to = self.lines.text();
         if to.0.is_empty() {
             match self.subject {
                 Subject::Instance(instance) => {

@@ -1,0 +1,171 @@
+//! `wire dump --explain`: only the steps of Paxos, in the words of the literature.
+//!
+//! ```text
+//! sightings ─► interpreter: which step a packet is ─► lines: one for all that say the same ─► step: the words
+//!                  ├─ log: proposals, votes and decisions
+//!                  └─ values: the text of a batch
+//! ```
+//!
+//! A line says only what the capture shows. So a decision needs the votes of a majority or a leader's
+//! watermark, and it names a value only if the capture has the proposal of that very ballot.
+
+mod interpreter;
+mod lines;
+mod log;
+mod recent;
+mod step;
+#[cfg(test)]
+mod tests;
+mod values;
+
+pub(crate) use interpreter::Interpreter;
+
+use crate::capture::{CaptureError, CaptureGaps, SkippedFrames};
+use crate::dump::{CaptureInput, DumpSummary, Filter, Host, Merge, Output, OutputHost};
+use crate::outline::Part;
+use crate::sighting::{Sighting, Sightings};
+use crate::text::cut_advice;
+use lines::Lines;
+use std::fmt;
+use std::io::{self, Write};
+use std::time::Instant;
+
+/// The options of `wire dump --explain`.
+#[derive(Clone, Debug, Default)]
+pub struct ExplainOptions {
+    /// Which steps are printed. The other packets still count as evidence.
+    pub filter: Filter,
+    /// Colour the lines for a terminal.
+    pub colour: bool,
+    /// The packets arrive as they are sent, so a line waits only a moment for those that repeat it.
+    pub is_live: bool,
+}
+
+/// How much was explained.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ExplainSummary {
+    lines: u64,
+    /// The packets of the captures, with all their copies.
+    packets: u64,
+    /// Sealed and cut packets, which may hide steps.
+    sealed: u64,
+    cut: u64,
+    is_filtered: bool,
+    /// The first instance that has a proposal or votes but no decision, and how many there are.
+    undecided: Option<(u64, usize)>,
+    frames: SkippedFrames,
+}
+
+/// Prints the steps of the protocol that the inputs show, by time.
+pub fn explain<W: Write>(
+    inputs: Vec<CaptureInput>,
+    options: &ExplainOptions,
+    output: &Output<W>,
+    host: &mut dyn Host,
+) -> (ExplainSummary, io::Result<()>) {
+    let (mut merge, mut sightings) = (Merge::new(inputs), Sightings::new(&options.filter));
+    let mut summary =
+        ExplainSummary { is_filtered: options.filter != Filter::default(), ..ExplainSummary::default() };
+    let interpreter = Interpreter::new(&options.filter);
+    let mut printer = Printer { interpreter, options, host: OutputHost { host, output } };
+    while let Some((file, datagram)) = merge.next(&mut printer) {
+        sightings.find(file, &datagram, |sighting| {
+            summary.count(&sighting, &mut printer.host);
+            printer.interpreter.see(&sighting);
+        });
+        merge.reuse(datagram);
+        printer.print_due();
+        if !output.flush_when_full() {
+            break;
+        }
+    }
+    printer.print(0);
+    summary.lines = printer.interpreter.lines.count();
+    (summary.undecided, summary.frames) = (printer.interpreter.undecided(), merge.skipped());
+    (summary, output.finish())
+}
+
+/// Prints the lines that wait no longer. It is also the host, so that it can print while the inputs are silent.
+struct Printer<'a, W> {
+    interpreter: Interpreter<'a>,
+    options: &'a ExplainOptions,
+    host: OutputHost<'a, W>,
+}
+
+impl<W: Write> Printer<'_, W> {
+    fn print_due(&mut self) {
+        let is_due = self.options.is_live && self.interpreter.lines.settle(Instant::now());
+        self.print(if is_due { 0 } else { Lines::HELD_MAX });
+    }
+
+    /// Prints all but the last `kept` lines.
+    fn print(&mut self, kept: usize) {
+        while let Some(line) = self.interpreter.lines.release(kept) {
+            self.host.output.with(|text| line.print(text, self.options.colour));
+        }
+    }
+}
+
+impl<W: Write> Host for Printer<'_, W> {
+    fn failed(&mut self, name: &str, error: CaptureError) {
+        self.host.failed(name, error);
+    }
+
+    fn wait(&mut self) -> bool {
+        self.print_due();
+        self.host.wait()
+    }
+
+    fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
+        self.host.note_gaps(name, gaps);
+    }
+}
+
+impl ExplainSummary {
+    /// Whether the captures had no packet.
+    pub fn is_empty(&self) -> bool {
+        self.packets == 0
+    }
+
+    /// Counts a packet, and names the remedy at the first one that cannot be read.
+    fn count(&mut self, sighting: &Sighting, host: &mut dyn Host) {
+        self.packets += 1;
+        match sighting.part {
+            Part::Sealed(..) => {
+                self.sealed += 1;
+                if self.sealed == 1 {
+                    host.warn(
+                        "sealed packets cannot be explained; name the cluster's key file with --key FILE",
+                    );
+                }
+            }
+            Part::Cut((_, outline)) if outline.is_none_or(|outline| interpreter::is_step(outline.kind)) => {
+                self.cut += 1;
+                if self.cut == 1 {
+                    host.warn(&cut_advice());
+                }
+            }
+            _ => {}
+        }
+    }
+}
+
+impl fmt::Display for ExplainSummary {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let plural = |count| if count == 1 { "" } else { "s" };
+        let ExplainSummary { lines, packets, frames, .. } = *self;
+        if packets == 0 {
+            return DumpSummary { frames, ..DumpSummary::default() }.fmt(f);
+        }
+        write!(f, "{lines} line{} for {packets} packet{}", plural(lines), plural(packets))?;
+        match self.undecided {
+            Some((instance, 1)) => write!(f, "; the capture shows no decision for instance {instance}"),
+            Some((first, count)) => {
+                write!(f, "; the capture shows no decision for {count} instances, from {first} on")
+            }
+            None if lines > 0 || self.sealed + self.cut > 0 => Ok(()),
+            None if self.is_filtered => f.write_str("; no step of the protocol passes the filters"),
+            None => f.write_str("; none is a step of the protocol, as when no majority or no proposer runs"),
+        }
+    }
+}

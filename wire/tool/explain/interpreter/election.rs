@@ -1,0 +1,154 @@
+//! Phase 1, refusals, and changes of the leader.
+
+use super::{Interpreter, Message, owner};
+use crate::explain::lines::{Line, Receiver, Sending, Span};
+use crate::explain::log::{Leadership, Log};
+use crate::explain::step::{Instances, Step};
+use crate::text::TextBuffer;
+use wire::{Ballot, Kind, Nack, Phase1a, Phase1b, Phase2b, Range, Role, Run, flags};
+
+/// How many runs of a promise are named.
+const RUNS_SHOWN: usize = 2;
+
+impl Interpreter<'_> {
+    pub(super) fn prepare(&mut self, message: &Message, body: &Phase1a) -> bool {
+        let (ballot, from) = (body.ballot.get(), body.from.get());
+        self.log.horizon = self.log.horizon.max(from);
+        let (sending, leader) = (self.election_step(message, &[ballot], from), &self.log.leader);
+        self.lines.add_once((Kind::Phase1a as u8, ballot, from), sending, || {
+            let mut text = TextBuffer(format!("ballot {ballot}, from instance {from} on"));
+            let (led, silence) = (leader.ballot, Span(sending.time_ns - leader.heard_ns));
+            if !led.is_zero() && led < ballot && led.proposer() != ballot.proposer() && !leader.has_resigned {
+                write!(text, "; P{} was last heard {silence} ago", led.proposer());
+            }
+            let step = Step::Statement { verb: "prepare", kind: Kind::Phase1a, text: text.0 };
+            message.line(Receiver::Group(Role::Acceptor), step)
+        })
+    }
+
+    pub(super) fn promise(&mut self, message: &Message, body: &Phase1b, runs: &[Run]) -> bool {
+        let ballot = body.ballot.get();
+        self.log.report(message.sender().id, ballot, runs);
+        let text = promise_text(&self.log, body, runs);
+        let sending = self.election_step(message, &[ballot], body.from.get());
+        self.answer(message, sending, owner(ballot), Kind::Phase1b, text)
+    }
+
+    pub(super) fn refuse(&mut self, message: &Message, body: &Nack) -> bool {
+        let (refused, promised) = (body.refused.get(), body.promised.get());
+        let text = match message.outline.header.flags & flags::FENCE {
+            0 => format!("ballot {refused}, having promised ballot {promised}"),
+            _ => format!("ballot {refused}, having promised {}", fence_text(promised)),
+        };
+        let sending = self.election_step(message, &[refused, promised], self.log.horizon);
+        self.answer(message, sending, owner(refused), Kind::Nack, text)
+    }
+
+    /// An acceptor that joins ends the leader's ballot. The leader hears that from the others' 2b.
+    pub(super) fn fence(&mut self, message: &Message, body: &Phase2b) -> bool {
+        message.outline.header.flags & flags::FENCE != 0 && {
+            let fence = body.ballot.get();
+            let sending = self.election_step(message, &[fence], self.log.horizon);
+            self.answer(message, sending, Receiver::Group(Role::Proposer), Kind::Phase1b, fence_text(fence))
+        }
+    }
+
+    /// The sender acts as the leader of this ballot.
+    pub(super) fn leads(&mut self, message: &Message, ballot: Ballot) -> bool {
+        let former = self.log.leader.ballot;
+        if ballot <= former {
+            return false;
+        }
+        let Sending { time_ns, sequence, .. } = message.sending;
+        self.log.leader = Leadership { ballot, sequence, heard_ns: time_ns, has_resigned: false };
+        let mut text = TextBuffer(format!("ballot {ballot}"));
+        if !former.is_zero() && former.proposer() != ballot.proposer() {
+            write!(text, ", in place of P{}", former.proposer());
+        }
+        self.change_leader(message, "leads", text.0)
+    }
+
+    /// A heartbeat says that its sender is unfit to lead. That is news if the sender has led until now.
+    pub(super) fn resign(&mut self, message: &Message) -> bool {
+        let (sender, leader) = (message.outline.sender, &mut self.log.leader);
+        let ballot = leader.ballot;
+        let is_news = (sender.id, sender.incarnation) == (ballot.proposer(), ballot.incarnation())
+            && message.sending.sequence > leader.sequence
+            && message.outline.header.flags & flags::LEADING == 0
+            && !std::mem::replace(&mut leader.has_resigned, true);
+        is_news
+            && self.change_leader(
+                message,
+                "resigns",
+                format!("ballot {ballot}, and lets another proposer lead"),
+            )
+    }
+
+    fn change_leader(&mut self, message: &Message, verb: &'static str, text: String) -> bool {
+        let sending = self.election_step(message, &[self.log.leader.ballot], self.log.horizon);
+        if sending.is_wanted {
+            let step = Step::Statement { verb, kind: Kind::Phase1a, text };
+            self.lines.add(Line::new(sending.time_ns, message.log, step).sent(message.sender(), None));
+        }
+        sending.is_wanted
+    }
+
+    /// Adds a promise or a refusal, unless that start of the acceptor has given the same one before.
+    fn answer(
+        &mut self,
+        message: &Message,
+        sending: Sending,
+        to: Receiver,
+        kind: Kind,
+        text: String,
+    ) -> bool {
+        let verb = if kind == Kind::Nack { "refuse" } else { "promise" };
+        self.lines.add_once((message.origin(), &text), sending, || {
+            message.line(to, Step::Statement { verb, kind, text: text.clone() })
+        })
+    }
+
+    /// Applies the filter to a step of an election. One phase 1 serves all instances from `from` on, so a filter
+    /// for any of them selects it.
+    fn election_step(&self, message: &Message, ballots: &[Ballot], from: u64) -> Sending {
+        let filter = self.filter;
+        let is_wanted = filter.wants_time(message.sending.time_ns)
+            && filter.wants_front(message.outline.kind, message.sender())
+            && filter.instances.is_none_or(|wanted| wanted.last >= from)
+            && ballots.iter().any(|ballot| filter.wants_ballot(*ballot))
+            && filter.clients.is_empty();
+        Sending { is_wanted, ..message.sending }
+    }
+}
+
+/// A fence is the ballot of an acceptor, not of a proposer.
+fn fence_text(fence: Ballot) -> String {
+    format!("round {} to A{}, which needs that to join", fence.round(), fence.proposer())
+}
+
+fn promise_text(log: &Log, body: &Phase1b, runs: &[Run]) -> String {
+    let mut text = TextBuffer(format!("ballot {}, having accepted ", body.ballot.get()));
+    for (at, run) in runs.iter().take(RUNS_SHOWN).enumerate() {
+        let comma = if at == 0 { "" } else { ", " };
+        write!(text, "{comma}{} in ballot {}", Instances(run.range()), run.ballot.get());
+    }
+    let (from, until, blind_until) = (body.from.get(), body.until.get(), body.blind_until.get());
+    match (runs, from.max(blind_until)) {
+        ([], first) if first < until && until < body.top.get() => {
+            write!(text, "nothing in {}", Instances(Range::new(first, until)));
+        }
+        ([], 0) => write!(text, "nothing"),
+        ([], first) => write!(text, "nothing from instance {first} on"),
+        ([run], _) if run.range().len() == 1 => {
+            if let Some(batch) = log.batch(run.first.get(), run.ballot.get()) {
+                write!(text, ": {}", batch.contents);
+            }
+        }
+        _ if runs.len() > RUNS_SHOWN => write!(text, ", and more"),
+        _ => {}
+    }
+    if blind_until > from {
+        write!(text, "; it cannot tell what it accepted below instance {blind_until}");
+    }
+    text.0
+}

@@ -1,0 +1,242 @@
+//! What the capture shows of one log: its proposals, the votes for them, and so its decisions.
+
+use super::step::{Decision, EarlierVote, Evidence};
+use super::values::Contents;
+use crate::votes::{INSTANCES_MAX, Stances};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
+use wire::{Ballot, ProcessId, Range, Role, Run};
+
+/// How many ballots of one instance are told apart. Beyond that, the lowest is forgotten.
+const BALLOTS_MAX: usize = 8;
+/// How many runs of a campaign's promises are kept.
+const REPORTS_MAX: usize = 1024;
+/// Of how many acceptors the latest 2b is kept.
+const VOTERS_MAX: usize = 64;
+
+/// A batch that the capture holds.
+#[derive(Clone)]
+pub struct SeenBatch {
+    pub contents: Rc<Contents>,
+    /// A hash of its bytes, unless the capture has cut them.
+    pub digest: Option<u64>,
+    /// It passes the filter for clients.
+    pub is_wanted: bool,
+}
+
+/// What one ballot has proposed for an instance.
+struct Proposal {
+    ballot: Ballot,
+    /// `None` while the capture has only votes for it.
+    batch: Option<SeenBatch>,
+    /// Indices of [`Stances`].
+    votes: heapless::Vec<u16, 24>,
+}
+
+#[derive(Default)]
+struct Instance {
+    proposals: Vec<Proposal>,
+    /// The ballot of the latest decision that was announced.
+    decided_in: Option<Ballot>,
+}
+
+/// The votes of a 2b.
+pub struct Votes {
+    /// The sender's index in [`Stances`].
+    pub stance: u16,
+    pub ballot: Ballot,
+    pub ranges: Vec<Range>,
+}
+
+/// What a vote has changed.
+pub enum VoteEffect {
+    /// The acceptor's vote for this instance is new.
+    Accepted(u64),
+    Decided(Decision),
+}
+
+/// The highest ballot whose owner was seen to lead.
+#[derive(Default)]
+pub struct Leadership {
+    pub ballot: Ballot,
+    /// The number of the first packet that showed it.
+    pub sequence: u64,
+    /// When its proposer last sent anything.
+    pub heard_ns: i128,
+    pub has_resigned: bool,
+}
+
+impl Leadership {
+    pub fn hear(&mut self, sender: ProcessId, time_ns: i128) {
+        if (sender.role, sender.id) == (Role::Proposer, self.ballot.proposer()) {
+            self.heard_ns = time_ns;
+        }
+    }
+}
+
+#[derive(Default)]
+pub struct Log {
+    pub id: u32,
+    pub leader: Leadership,
+    /// The highest watermark, or start of a phase 1. An election now concerns only the instances from there on.
+    pub horizon: u64,
+    pub stances: Stances,
+    /// The latest [`INSTANCES_MAX`] instances. Those below `floor` are forgotten.
+    instances: BTreeMap<u64, Instance>,
+    floor: u64,
+    undecided: BTreeSet<u64>,
+    /// By acceptor. Most of a 2b repeats the one before.
+    latest_votes: BTreeMap<u16, Votes>,
+    /// The highest ballot that was promised, and what each acceptor has reported to it.
+    promised: Ballot,
+    reports: Vec<(u16, Run)>,
+    reported_until: u64,
+}
+
+impl Log {
+    pub fn new(id: u32) -> Log {
+        Log { id, ..Log::default() }
+    }
+
+    /// What this ballot has proposed for an instance, if the capture has shown it.
+    pub fn batch(&self, instance: u64, ballot: Ballot) -> Option<&SeenBatch> {
+        let mut proposals = self.instances.get(&instance)?.proposals.iter();
+        proposals.find(|proposal| proposal.ballot == ballot)?.batch.as_ref()
+    }
+
+    pub fn holds(&self, instance: u64) -> bool {
+        self.instances.contains_key(&instance)
+    }
+
+    /// The instances that have a proposal or a vote, but no decision.
+    pub fn undecided(&self) -> impl Iterator<Item = u64> {
+        self.undecided.iter().copied()
+    }
+
+    pub fn propose(&mut self, instance: u64, ballot: Ballot, batch: SeenBatch) {
+        if let Some(slot) = hold(&mut self.instances, &mut self.undecided, self.floor, instance) {
+            proposal_of(&mut slot.proposals, ballot).batch = Some(batch);
+        }
+        self.forget_oldest();
+    }
+
+    /// Counts the votes of a 2b that earlier packets did not have.
+    pub fn vote(&mut self, acceptor: u16, votes: Votes) -> Vec<VoteEffect> {
+        let before = self.latest_votes.remove(&acceptor);
+        let before = before.filter(|before| (before.stance, before.ballot) == (votes.stance, votes.ballot));
+        let known = before.as_ref().map_or(&[][..], |before| &before.ranges);
+        // A range can name billions of instances, so a packet is read only as far as can be counted.
+        let (mut effects, mut budget) = (Vec::new(), INSTANCES_MAX);
+        for range in &votes.ranges {
+            let mut instance = range.first.max(self.floor);
+            while instance < range.until && budget > 0 {
+                let next = known.get(known.partition_point(|known| known.until <= instance));
+                if let Some(known) = next.filter(|known| known.contains(instance)) {
+                    instance = known.until;
+                } else {
+                    self.count(instance, &votes, &mut effects);
+                    (instance, budget) = (instance + 1, budget - 1);
+                }
+            }
+        }
+        if self.latest_votes.len() < VOTERS_MAX {
+            self.latest_votes.insert(acceptor, votes);
+        }
+        self.forget_oldest();
+        effects
+    }
+
+    fn count(&mut self, instance: u64, votes: &Votes, effects: &mut Vec<VoteEffect>) {
+        let Votes { stance, ballot, .. } = *votes;
+        let Some(slot) = hold(&mut self.instances, &mut self.undecided, self.floor, instance) else { return };
+        let proposal = proposal_of(&mut slot.proposals, ballot);
+        let is_repeated =
+            proposal.votes.iter().any(|other| self.stances.voter(*other) == self.stances.voter(stance));
+        if proposal.votes.contains(&stance) || proposal.votes.push(stance).is_err() {
+            return;
+        }
+        if !is_repeated {
+            effects.push(VoteEffect::Accepted(instance));
+        }
+        if slot.decided_in.is_none_or(|earlier| earlier < ballot)
+            && let Some(majority) = self.stances.majority(&proposal.votes)
+        {
+            let evidence = Evidence::Votes { majority, is_repeat: slot.decided_in.is_some() };
+            effects.push(VoteEffect::Decided(Decision { instance, ballot, evidence }));
+            slot.decided_in = Some(ballot);
+            self.undecided.remove(&instance);
+        }
+    }
+
+    /// Returns the next decision that a leader's watermark reveals.
+    pub fn decide_below(&mut self, ballot: Ballot, until: u64) -> Option<Decision> {
+        let instance = self.undecided.first().copied().filter(|instance| *instance < until)?;
+        self.undecided.pop_first();
+        self.instances.get_mut(&instance)?.decided_in = Some(ballot);
+        Some(Decision { instance, ballot, evidence: Evidence::Watermark { leader: ballot.proposer() } })
+    }
+
+    /// Notes what an acceptor has reported with its promise.
+    pub fn report(&mut self, acceptor: u16, promised: Ballot, runs: &[Run]) {
+        if promised > self.promised {
+            (self.promised, self.reported_until) = (promised, 0);
+            self.reports.clear();
+        }
+        for run in runs.iter().filter(|_| promised == self.promised) {
+            let is_known = |(id, known): &(u16, Run)| *id == acceptor && known.range() == run.range();
+            if self.reports.len() < REPORTS_MAX && !self.reports.iter().any(is_known) {
+                self.reports.push((acceptor, *run));
+                self.reported_until = self.reported_until.max(run.range().until);
+            }
+        }
+    }
+
+    /// The vote with the highest ballot that the promises of `ballot` have reported for this instance.
+    pub fn earlier_vote(&self, instance: u64, ballot: Ballot) -> Option<EarlierVote> {
+        if ballot != self.promised || instance >= self.reported_until {
+            return None;
+        }
+        let reports = || self.reports.iter().filter(|(_, run)| run.range().contains(instance));
+        let highest = reports().map(|(_, run)| run.ballot.get()).max().filter(|highest| *highest < ballot)?;
+        let acceptors = reports().filter(|(_, run)| run.ballot.get() == highest).map(|(id, _)| *id).collect();
+        let digest = |ballot| self.batch(instance, ballot)?.digest;
+        let is_same = digest(highest).zip(digest(ballot)).map(|(earlier, now)| earlier == now);
+        Some(EarlierVote { acceptors, ballot: highest, is_same })
+    }
+
+    fn forget_oldest(&mut self) {
+        while self.instances.len() > INSTANCES_MAX
+            && let Some((instance, _)) = self.instances.pop_first()
+        {
+            self.undecided.remove(&instance);
+            self.floor = instance + 1;
+        }
+    }
+}
+
+/// The entry of an instance, which begins undecided. `None` if the instance is forgotten.
+fn hold<'a>(
+    instances: &'a mut BTreeMap<u64, Instance>,
+    undecided: &mut BTreeSet<u64>,
+    floor: u64,
+    instance: u64,
+) -> Option<&'a mut Instance> {
+    let new = || {
+        undecided.insert(instance);
+        Instance { proposals: Vec::with_capacity(1), decided_in: None }
+    };
+    (instance >= floor).then(|| instances.entry(instance).or_insert_with(new))
+}
+
+/// The entry of a ballot among an instance's proposals, which ascend.
+fn proposal_of(proposals: &mut Vec<Proposal>, ballot: Ballot) -> &mut Proposal {
+    if proposals.iter().all(|proposal| proposal.ballot != ballot) {
+        if proposals.len() == BALLOTS_MAX {
+            proposals.remove(0);
+        }
+        proposals.push(Proposal { ballot, batch: None, votes: heapless::Vec::new() });
+        proposals.sort_unstable_by_key(|proposal| proposal.ballot);
+    }
+    let at = proposals.partition_point(|proposal| proposal.ballot < ballot);
+    &mut proposals[at]
+}

@@ -1,0 +1,46 @@
+//! A map that forgets its oldest entries, so that a capture of any length fits in memory.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+
+/// How many of the latest entries are kept at least. It covers several full pipelines of a leader.
+const GENERATION: usize = 14_000;
+
+/// Holds the latest [`GENERATION`] entries, and at most twice as many.
+pub struct RecentMap<K, V> {
+    young: HashMap<K, V>,
+    old: HashMap<K, V>,
+}
+
+impl<K, V> Default for RecentMap<K, V> {
+    fn default() -> Self {
+        RecentMap { young: HashMap::new(), old: HashMap::new() }
+    }
+}
+
+impl<K: Hash + Eq, V> RecentMap<K, V> {
+    pub fn get_mut(&mut self, key: &K) -> Option<&mut V> {
+        self.young.get_mut(key).or_else(|| self.old.get_mut(key))
+    }
+
+    pub fn insert(&mut self, key: K, value: V) {
+        if self.young.len() == GENERATION {
+            std::mem::swap(&mut self.young, &mut self.old);
+            self.young.clear();
+        }
+        self.young.insert(key, value);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_latest_entries_stay_and_the_oldest_go() {
+        let mut map = RecentMap::default();
+        (0..3 * GENERATION).for_each(|key| map.insert(key, key));
+        assert!((2 * GENERATION..3 * GENERATION).all(|key| map.get_mut(&key).is_some()));
+        assert!(map.get_mut(&0).is_none() && map.young.len() + map.old.len() <= 2 * GENERATION);
+    }
+}

@@ -1,0 +1,480 @@
+//! Explanations of small runs. `paxos-tests/captures/` compares those of simulated runs with the learners' output.
+
+use super::*;
+use crate::capture::Capture;
+use crate::capture::samples::run::{ACCEPTORS, Calm, LEARNERS, PROPOSERS, SampleRun};
+use crate::dump::InstanceFilter;
+use crate::flow::{FlowOptions, PictureFormat, explained_flow};
+use std::time::Duration;
+use wire::{
+    Ballot, CatchUp, EntryHeader, Heartbeat, LISTED, Nack, Phase1a, Phase1b, Phase2a, Phase2b, Range,
+    RangeRecord, Repair, Role, Run, Submit, Watermark, flags,
+};
+use zerocopy::byteorder::big_endian::U64;
+use zerocopy::{FromZeros, IntoBytes};
+
+const FIRST: Ballot = Ballot::new(1, 1, 7);
+const SECOND: Ballot = Ballot::new(2, 2, 7);
+const LIVES: [u64; 3] = [11, 12, 13];
+
+/// A run with three acceptors, in which a packet follows every 100 µs.
+#[derive(Default)]
+struct Scene {
+    run: SampleRun,
+    us: u32,
+}
+
+/// The `ends` of an entry, and its bytes.
+type Piece = (u16, Vec<u8>);
+
+fn lines_of(text: &str) -> Piece {
+    (text.matches('\n').count() as u16, text.into())
+}
+
+impl Scene {
+    fn send<B: wire::FixedBody>(
+        &mut self,
+        from: (Role, u16),
+        flags: u8,
+        body: &B,
+        tail: &[&[u8]],
+    ) -> &mut Scene {
+        let group = match B::INFO.group {
+            Some(Role::Acceptor) => ACCEPTORS,
+            Some(Role::Learner) => LEARNERS,
+            _ => PROPOSERS,
+        };
+        self.run.send(self.us, from, flags, group, body, tail);
+        self.after(100)
+    }
+
+    fn after(&mut self, us: u32) -> &mut Scene {
+        self.us += us;
+        self
+    }
+
+    fn submit(&mut self, number: u64, (ends, bytes): &Piece) -> &mut Scene {
+        self.send((Role::Client, 1), 0, &Submit { ends: (*ends).into(), ..Submit::new(7, number) }, &[bytes])
+    }
+
+    /// Entry N of client 1 goes into instance N.
+    fn propose(&mut self, ballot: Ballot, instance: u64, (ends, bytes): &Piece) -> &mut Scene {
+        let entry = EntryHeader { ends: (*ends).into(), ..EntryHeader::new(1, 7, instance, bytes.len()) };
+        let body = Phase2a::new(instance, 0, ballot.round());
+        self.send((Role::Proposer, ballot.proposer()), 0, &body, &[entry.as_bytes(), bytes])
+    }
+
+    fn vote(&mut self, id: u16, ballot: Ballot, instances: std::ops::Range<u64>) -> &mut Scene {
+        self.vote_knowing(id, ballot, instances, &LIVES)
+    }
+
+    fn vote_knowing(
+        &mut self,
+        id: u16,
+        ballot: Ballot,
+        of: std::ops::Range<u64>,
+        lives: &[u64],
+    ) -> &mut Scene {
+        let (life, count) = (LIVES[usize::from(id) - 1].into(), (lives.len() as u16).into());
+        let body = Phase2b { ballot: ballot.into(), life, lives: count, ..Phase2b::new_zeroed() };
+        let lives: Vec<U64> = lives.iter().copied().map(U64::new).collect();
+        let range = RangeRecord::new(Range::new(of.start, of.end));
+        self.send((Role::Acceptor, id), 0, &body, &[lives.as_bytes(), range.as_bytes()])
+    }
+
+    fn prepare(&mut self, ballot: Ballot) -> &mut Scene {
+        self.send(
+            (Role::Proposer, ballot.proposer()),
+            0,
+            &Phase1a { ballot: ballot.into(), from: 0.into() },
+            &[],
+        )
+    }
+
+    /// The acceptor reports that it has accepted instance 0 in the first ballot, or nothing.
+    fn promise(&mut self, id: u16, ballot: Ballot, has_accepted: bool) -> &mut Scene {
+        let top = u64::from(has_accepted).into();
+        let body = Phase1b { ballot: ballot.into(), until: top, top, ..Phase1b::new_zeroed() };
+        let runs = Vec::from_iter(has_accepted.then(|| Run::new(Range::new(0, 1), FIRST)));
+        self.send((Role::Acceptor, id), 0, &body, &[runs.as_bytes()])
+    }
+
+    fn watermark(&mut self, ballot: Ballot, until: u64) -> &mut Scene {
+        let body =
+            Watermark { ballot: ballot.into(), decided_until: until.into(), proposed_until: until.into() };
+        self.send((Role::Proposer, ballot.proposer()), 0, &body, &[])
+    }
+
+    fn ask(&mut self, have_until: u64, instance: u64) -> &mut Scene {
+        let range = RangeRecord::new(Range::new(instance, instance + 1));
+        self.send((Role::Learner, 1), 0, &CatchUp { have_until: have_until.into() }, &[range.as_bytes()])
+    }
+
+    fn answer(&mut self, instance: u64, text: &str) -> &mut Scene {
+        let entry = EntryHeader { ends: 1.into(), ..EntryHeader::new(1, 7, instance, text.len()) };
+        let body = Repair { instance: instance.into(), ballot: FIRST.into() };
+        self.send((Role::Proposer, 1), flags::DECIDED, &body, &[entry.as_bytes(), text.as_bytes()])
+    }
+
+    /// The lines without their times, and with single blanks.
+    fn steps(&self) -> Vec<String> {
+        steps(&explained(&[self.run.whole()], Filter::default()).text)
+    }
+}
+
+#[derive(Default)]
+struct Explanation {
+    text: String,
+    summary: String,
+    warnings: Vec<String>,
+}
+
+impl Host for Explanation {
+    fn failed(&mut self, name: &str, error: CaptureError) {
+        panic!("{name}: {error}");
+    }
+
+    fn wait(&mut self) -> bool {
+        false
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.warnings.push(sentence.into());
+    }
+}
+
+fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
+    files
+        .iter()
+        .map(|file| CaptureInput { name: "a".into(), stream: Box::new(Capture::new(&file[..])) })
+        .collect()
+}
+
+fn explained(files: &[Vec<u8>], filter: Filter) -> Explanation {
+    let (mut text, mut host) = (Vec::new(), Explanation::default());
+    let options = ExplainOptions { filter, ..ExplainOptions::default() };
+    let (summary, written) = explain(inputs(files), &options, &Output::new(&mut text), &mut host);
+    written.expect("a vector takes it");
+    Explanation { text: String::from_utf8(text).expect("text"), summary: summary.to_string(), ..host }
+}
+
+fn steps(text: &str) -> Vec<String> {
+    text.lines().map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" ")).collect()
+}
+
+fn two_words() -> Scene {
+    let (mut scene, words) = (Scene::default(), lines_of("apple\npear\n"));
+    scene.send((Role::Proposer, 1), 0, &Heartbeat::new_zeroed(), &[]).prepare(FIRST);
+    scene.promise(2, FIRST, false).promise(1, FIRST, false).promise(3, FIRST, false).watermark(FIRST, 0);
+    scene.submit(0, &words).propose(FIRST, 0, &words);
+    scene
+        .vote(3, FIRST, 0..1)
+        .vote(1, FIRST, 0..1)
+        .vote(1, FIRST, 0..1)
+        .vote(2, FIRST, 0..1)
+        .watermark(FIRST, 1);
+    scene
+}
+
+/// P1 dies after one vote, and P2 finds it.
+fn adoption(second_value: &str) -> Scene {
+    let mut scene = Scene::default();
+    scene.propose(FIRST, 0, &lines_of("apple\n")).vote(1, FIRST, 0..1).after(5_000_000);
+    scene.prepare(SECOND).promise(1, SECOND, true).promise(2, SECOND, false);
+    scene.propose(SECOND, 0, &lines_of(second_value)).vote(1, SECOND, 0..1).vote(2, SECOND, 0..1);
+    scene
+}
+
+#[test]
+fn a_value_is_followed_from_the_election_to_its_decision() {
+    let file = two_words().run.whole();
+    let explanation = explained(std::slice::from_ref(&file), Filter::default());
+    assert_eq!(
+        explanation.text,
+        r#"  0.000100  P1 → acceptors       prepare   ballot 1.P1, from instance 0 on
+  0.000200  A1 A2 A3 → P1        promise   ballot 1.P1, having accepted nothing
+  0.000500  P1                   leads     ballot 1.P1
+  0.000600  C1 → proposers       submit    "apple" "pear"
+  0.000700  P1 → acceptors       accept    instance 0, ballot 1.P1: "apple" "pear"
+  0.000800  A1 A2 A3 → learners  accepted  instance 0, ballot 1.P1
+  0.000900                       decided   instance 0, chosen by A1 and A3 (2 of 3): "apple" "pear"
+"#
+    );
+    assert_eq!(explanation.summary, "7 lines for 13 packets");
+    assert_eq!(
+        explained(&[file.clone(), file], Filter::default()).text,
+        explanation.text,
+        "copies add nothing"
+    );
+}
+
+#[test]
+fn a_new_leader_is_seen_to_adopt_what_an_acceptor_reports() {
+    assert_eq!(
+        adoption("apple\n").steps()[3..],
+        [
+            "P2 → acceptors prepare ballot 2.P2, from instance 0 on; P1 was last heard 5.0 s ago",
+            r#"A1 → P2 promise ballot 2.P2, having accepted instance 0 in ballot 1.P1: "apple""#,
+            "A2 → P2 promise ballot 2.P2, having accepted nothing",
+            "P2 leads ballot 2.P2, in place of P1",
+            r#"P2 → acceptors accept instance 0, ballot 2.P2: "apple"; A1 had accepted it in ballot 1.P1"#,
+            "A1 A2 → learners accepted instance 0, ballot 2.P2",
+            r#"decided instance 0, chosen by A1 and A2 (2 of 3): "apple""#,
+        ]
+    );
+    assert!(
+        adoption("pear\n").steps()[7].ends_with(r#""pear"; A1 had accepted another value in ballot 1.P1"#)
+    );
+    let without_first = adoption("apple\n").run.pcap(0, usize::MAX, |at| at > 0);
+    assert!(
+        explained(&[without_first], Filter::default())
+            .text
+            .contains("A1 had accepted a value in ballot 1.P1")
+    );
+}
+
+#[test]
+fn a_leader_resigns_once_and_a_follower_never() {
+    let mut scene = Scene::default();
+    scene.watermark(FIRST, 0);
+    for id in [2, 1, 1] {
+        scene.send((Role::Proposer, id), flags::UNFIT, &Heartbeat::new_zeroed(), &[]);
+    }
+    assert_eq!(
+        scene.prepare(SECOND).steps()[1..],
+        [
+            "P1 resigns ballot 1.P1, and lets another proposer lead",
+            "P2 → acceptors prepare ballot 2.P2, from instance 0 on"
+        ]
+    );
+}
+
+#[test]
+fn votes_decide_nothing_unless_they_are_a_majority_in_one_ballot_and_of_lives_that_go_on() {
+    let scenes: [fn(&mut Scene) -> &mut Scene; 4] = [
+        |scene| scene.vote(1, FIRST, 0..1).vote(1, FIRST, 0..2),
+        |scene| scene.vote(1, FIRST, 0..1).vote(2, SECOND, 0..1),
+        |scene| scene.vote(1, FIRST, 0..1).vote_knowing(2, FIRST, 0..1, &[99, 12, 13]),
+        |scene| scene.vote_knowing(1, FIRST, 0..1, &[]).vote_knowing(2, FIRST, 0..1, &[]),
+    ];
+    for votes in scenes {
+        let mut scene = Scene::default();
+        votes(scene.propose(FIRST, 0, &lines_of("apple\n")));
+        let Explanation { text, summary, .. } = explained(&[scene.run.whole()], Filter::default());
+        assert!(text.contains(" accepted ") && !text.contains("decided"), "{text}");
+        assert!(summary.contains("the capture shows no decision for"), "{summary}");
+    }
+}
+
+#[test]
+fn a_watermark_names_only_a_value_of_its_own_ballot() {
+    let mut scene = Scene::default();
+    scene.propose(FIRST, 0, &lines_of("apple\n")).propose(FIRST, 1, &lines_of("pear\n"));
+    let steps = scene.watermark(FIRST, 1).watermark(SECOND, 9).steps();
+    assert_eq!(steps[3], r#"decided instance 0, says the leader P1: "apple""#);
+    assert_eq!(steps[5..], ["decided instance 1, says the leader P2"]);
+}
+
+#[test]
+fn retries_share_a_line_and_a_slow_vote_has_its_own() {
+    let (mut scene, word) = (Scene::default(), lines_of("apple\n"));
+    for _ in 0..21 {
+        scene.propose(FIRST, 0, &word).vote(1, FIRST, 0..1).after(99_800);
+    }
+    let nack = Nack { refused: FIRST.into(), promised: SECOND.into() };
+    scene.vote(2, FIRST, 0..1).send((Role::Acceptor, 3), 0, &nack, &[]).send(
+        (Role::Acceptor, 3),
+        0,
+        &nack,
+        &[],
+    );
+    assert_eq!(
+        scene.steps()[1..],
+        [
+            r#"P1 → acceptors accept instance 0, ballot 1.P1: "apple" (20 retries in 2.0 s)"#,
+            "A1 → learners accepted instance 0, ballot 1.P1",
+            "A2 → learners accepted instance 0, ballot 1.P1",
+            r#"decided instance 0, chosen by A1 and A2 (2 of 3): "apple""#,
+            "A3 → P1 refuse ballot 1.P1, having promised ballot 2.P2",
+        ]
+    );
+}
+
+#[test]
+fn a_vote_is_not_moved_before_the_one_that_made_the_majority() {
+    let steps = Scene::default().vote(3, FIRST, 0..1).vote(1, FIRST, 0..2).vote(2, FIRST, 0..1).steps();
+    assert_eq!(
+        steps[2..],
+        [
+            "decided instance 0, chosen by A1 and A3 (2 of 3)",
+            "A2 → learners accepted instance 0, ballot 1.P1"
+        ]
+    );
+}
+
+#[test]
+fn live_lines_wait_until_it_is_quiet_and_later_retries_get_ever_fewer_lines() {
+    let (mut scene, word) = (Scene::default(), lines_of("apple\n"));
+    for _ in 0..20 {
+        scene.submit(0, &word);
+    }
+    let (filter, mut text, mut now) = (Filter::default(), String::new(), Instant::now());
+    let mut interpreter = Interpreter::new(&filter);
+    crate::sighting::each(inputs(&[scene.run.whole()]), &filter, &mut Calm, |sighting| {
+        interpreter.see(&sighting);
+        assert!(!interpreter.lines.settle(now));
+        now += Duration::from_millis(200);
+        if interpreter.lines.settle(now) {
+            interpreter.lines.release(0).expect("one is held").print(&mut text, false);
+        }
+    });
+    let retries: Vec<&str> =
+        text.lines().filter_map(|line| line.split_once('(')?.1.split(' ').next()).collect();
+    assert_eq!(retries, ["1", "2", "4", "8", "16"]);
+}
+
+#[test]
+fn any_value_is_safe_text() {
+    let shown = |value: &[u8]| {
+        let end = value.len() as u16 + 1;
+        let steps =
+            Scene::default().submit(0, &(LISTED | 1, [value, b"\n", &end.to_be_bytes()].concat())).steps();
+        steps.concat().replace("C1 → proposers submit ", "")
+    };
+    assert_eq!(shown(b"a\nb\r\x1b[2J\0\\"), r#""a\nb\r\u{1b}[2J\0\\""#);
+    assert_eq!(shown(b"\xff\xc3(\xc2\x9b"), r#""\xff\xc3(\u{9b}""#);
+    assert_eq!(shown("Zürich 東京\u{202e}\u{2028}".as_bytes()), r#""Zürich 東京\u{202e}\u{2028}""#);
+    assert_eq!((shown(br#"{"it's":1}"#), shown(b"")), (r#"'{"it\'s":1}'"#.into(), r#""""#.into()));
+    assert_eq!(shown("𝄞".repeat(41).as_bytes()), format!("\"{}\"… (164 bytes)", "𝄞".repeat(40)));
+    assert_eq!(shown(&[0xff; 99]), format!("\"{}\"… (99 bytes)", r"\xff".repeat(10)));
+}
+
+#[test]
+fn a_long_batch_shows_its_first_values_and_a_split_value_is_shown_where_it_ends() {
+    let numbers: String = (1..=100).map(|number| format!("{number}\n")).collect();
+    let mut scene = Scene::default();
+    scene
+        .submit(0, &lines_of(&(numbers + "app")))
+        .submit(1, &lines_of("le\n"))
+        .submit(5, &lines_of("ar\nplum\n"));
+    let values: Vec<String> =
+        scene.steps().iter().map(|step| step.replace("C1 → proposers submit ", "")).collect();
+    assert_eq!(values, [r#""1" "2" "3" "4" "5" "6" "7" and 93 more"#, r#""apple""#, r#"…"ar" "plum""#]);
+}
+
+#[test]
+fn a_value_of_a_mebibyte_takes_one_short_line_for_each_step() {
+    let (mut scene, stream) = (Scene::default(), "x".repeat(1 << 20) + "\n");
+    for (number, piece) in (0..).zip(stream.as_bytes().chunks(1024)) {
+        let piece = lines_of(str::from_utf8(piece).expect("ASCII"));
+        scene.submit(number, &piece).propose(FIRST, number, &piece);
+        scene.vote(1, FIRST, number..number + 1).vote(2 + number as u16 % 2, FIRST, 0..number + 1);
+    }
+    let value = format!("\"{}\"… (1048576 bytes)", "x".repeat(40));
+    let steps = scene.steps();
+    assert!(steps.len() <= 8, "{steps:#?}");
+    for step in [
+        format!("C1 → proposers submit {value}"),
+        format!("P1 → acceptors accept instances 0 to 1024, ballot 1.P1: {value}"),
+        "A1 → learners accepted instances 0 to 1024, ballot 1.P1".into(),
+        format!("decided instances 0 to 1024, chosen by a majority each: {value}"),
+    ] {
+        assert!(steps.iter().any(|own| *own == step), "{step}: {steps:#?}");
+    }
+}
+
+#[test]
+fn a_catch_up_takes_two_lines_and_a_comparison_is_no_catch_up() {
+    let mut scene = Scene::default();
+    scene.ask(0, 0).answer(0, "apple\n").ask(1, 1).answer(1, "pear\n").ask(2, 1).answer(1, "pear\n");
+    assert_eq!(
+        scene.steps(),
+        [
+            "L1 → proposers catch-up instances 0 and 1",
+            r#"P1 → learners learn instances 0 and 1: "apple" "pear""#,
+            "L1 → proposers compare instance 1, which it has, because the ballot has changed",
+            r#"P1 → learners compare instance 1: "pear""#,
+        ]
+    );
+    let counted =
+        crate::stat::text(&crate::stat::stat(inputs(&[scene.run.whole()]), &Filter::default(), &mut Calm));
+    assert!(
+        counted.contains("repairs: 2 catch-up, 0 fetch, 2 value")
+            && counted.contains("comparisons: 2 packets")
+    );
+}
+
+#[test]
+fn cut_and_sealed_packets_get_their_remedy() {
+    let (mut scene, long) = (Scene::default(), lines_of(&"apple\n".repeat(100)));
+    scene.submit(0, &long).propose(FIRST, 0, &long).vote(1, FIRST, 0..1).vote(2, FIRST, 0..1);
+    let cut = scene.run.pcap(0, 200, |_| true);
+    let Explanation { text, warnings, .. } = explained(std::slice::from_ref(&cut), Filter::default());
+    assert!(text.ends_with("chosen by A1 and A2 (2 of 3): [cut from the capture]\n"), "{text}");
+    assert!(matches!(&warnings[..], [one] if one.contains("--trace-snap 0")), "{warnings:?}");
+    let counted = crate::stat::text(&crate::stat::stat(
+        inputs(std::slice::from_ref(&cut)),
+        &Filter::default(),
+        &mut Calm,
+    ));
+    assert!(
+        counted.contains("an unknown number of values in 1 instance") && counted.contains("--trace-snap 0")
+    );
+    assert_eq!(steps(&explained(&[cut, scene.run.whole()], Filter::default()).text), scene.steps());
+
+    for (_, frame) in &mut scene.run.datagrams {
+        frame[28..30].copy_from_slice(&wire::MAGIC_ENCRYPTED);
+    }
+    let Explanation { text, warnings, .. } = explained(&[scene.run.whole()], Filter::default());
+    assert!(
+        text.is_empty() && matches!(&warnings[..], [one] if one.contains("--key FILE")),
+        "{text}{warnings:?}"
+    );
+}
+
+#[test]
+fn a_filter_selects_lines_and_takes_no_evidence_away() {
+    let mut scene = Scene::default();
+    scene.propose(FIRST, 0, &lines_of("apple\n")).propose(FIRST, 1, &lines_of("pear\n"));
+    scene.vote(1, FIRST, 0..2).vote(2, FIRST, 0..2);
+    let selected = |filter| steps(&explained(&[scene.run.whole()], filter).text);
+    let decision = r#"decided instance 1, chosen by A1 and A2 (2 of 3): "pear""#;
+    assert_eq!(
+        selected(Filter { instances: Some(InstanceFilter { first: 1, last: 1 }), ..Filter::default() }),
+        [
+            "P1 leads ballot 1.P1",
+            r#"P1 → acceptors accept instance 1, ballot 1.P1: "pear""#,
+            "A1 A2 → learners accepted instance 1, ballot 1.P1",
+            decision
+        ]
+    );
+    let late = selected(Filter { since_ns: Some(300_000), ..Filter::default() });
+    assert_eq!((late.len(), late[2].as_str()), (3, decision));
+    assert_eq!(selected(Filter { clients: vec![1], ..Filter::default() }), scene.steps()[1..]);
+    assert!(selected(Filter { clients: vec![2], ..Filter::default() }).is_empty());
+}
+
+#[test]
+fn the_elections_before_an_instance_belong_to_it() {
+    let only = Filter { instances: Some(InstanceFilter { first: 0, last: 0 }), ..Filter::default() };
+    let mut scene = adoption("apple\n");
+    let steps_before = scene.steps();
+    scene.watermark(SECOND, 1).watermark(Ballot::new(3, 1, 7), 1);
+    assert_eq!(steps(&explained(&[scene.run.whole()], only).text), steps_before);
+}
+
+#[test]
+fn the_picture_has_the_packets_that_have_a_line() {
+    let (filter, format) = (Filter::default(), PictureFormat::Svg);
+    let options = FlowOptions { filter, format, events_max: 100, title: String::new() };
+    let (picture, summary) =
+        explained_flow(inputs(&[two_words().run.whole()]), vec![None], &options, &mut Calm);
+    assert_eq!(summary.packets, 10, "all but the heartbeat, the repeated vote and the last watermark");
+    assert!(!picture.contains("P1 heartbeat"));
+}
+
+#[test]
+fn a_vote_for_billions_of_instances_is_read_only_as_far_as_can_be_counted() {
+    let steps = Scene::default().vote(1, FIRST, 0..u64::from(u32::MAX)).steps();
+    assert_eq!(steps, ["A1 → learners accepted instances 0 to 16383, ballot 1.P1"]);
+}
