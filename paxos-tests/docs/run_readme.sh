@@ -22,6 +22,9 @@ groups+=("$!")
 wait "$!" || fail "a command failed, or the cluster did not stop"
 grep -q '^demo.sh: the same order .*: yes$' printed || fail "the demo gave no verdict"
 grep -v '^demo.sh: ' printed | cmp - <(seq 2 && seq "$n") || fail "expected 1 and 2 from the counter, then 1 to $n from the learner"
+timeout "$time_limit" "$BASH" -c "$(sed -n 's#^\$ scripts/wire.sh#scripts/wire.sh#p' "$root/README.md")" >explained 2>logs/wire.log ||
+    fail "wire.sh cannot read the trace"
+grep -q 'decided .* chosen by .*: "1" "2" "3" ' explained || fail "the trace does not show the first values decided"
 
 without_position() { sed -E 's/[0-9a-f]{8}\.[0-9]+\.[0-9]+/POSITION/'; }
 grep -A 1 '^\$ curl ' "$root/README.md" >exchange
@@ -29,4 +32,4 @@ launch watch scripts/demo.sh --watch
 await curl -sf -o /dev/null localhost:7080/v1/ready
 timeout "$time_limit" "$BASH" -c "$(sed -n 's/^\$ //p' exchange)" >answer 2>logs/curl.log || fail "the HTTP request failed"
 [[ $(without_position <answer) == "$(tail -n 1 exchange | without_position)" ]] || fail "the gateway answered $(<answer)"
-say "the demo, the counter, the cluster and the HTTP request work as the README says"
+say "the demo, the counter, the cluster, its trace and the HTTP request work as the README says"
