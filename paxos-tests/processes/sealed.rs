@@ -184,7 +184,7 @@ fn what_is_forged_unsealed_damaged_replayed_or_misdirected_is_counted_and_change
     let said = leader.terminates().stderr;
     for (reason, least, sentence) in [
         ("replayed", 90, "again, or far too late"),
-        ("misdirected", 90, "and not sent there: replayed"),
+        ("misdirected", 90, "but it arrived at another address"),
         ("forged", 90, "not sealed by key 1 as we have it"),
         ("sealed", 90, "sealed with key 3, which is not at hand"),
         ("unsealed", 90, "not sealed, but this configuration asks for a key"),

@@ -172,7 +172,10 @@ impl fmt::Display for Refusal {
             Refusal::Forged { key } => {
                 write!(f, "not sealed by key {key} as we have it: forged, damaged, or the keys differ")
             }
-            Refusal::Misdirected { to } => write!(f, "sealed for {to}, and not sent there: replayed"),
+            Refusal::Misdirected { to } => write!(
+                f,
+                "sealed for {to}, but it arrived at another address: address translation (NAT) has changed it, or it is a replay"
+            ),
             Refusal::Replayed { sequence } => {
                 write!(f, "packet {sequence} of its sender again, or far too late")
             }

@@ -211,6 +211,12 @@ impl ClusterJudge<'_> {
                     format!("{packets} from {from} cannot be read: {refusal}"),
                     "if a process of this cluster runs there, compare `key` and the key file with those here",
                 ),
+                StrangerReason::Refused(refusal @ Refusal::Misdirected { .. }) => self.findings.warning(
+                    "unreadable",
+                    format!("{packets} from {from} cannot be read: {refusal}"),
+                    "hosts must reach each other without address translation. Give a container the host's network, or \
+                     use a gateway from there",
+                ),
                 StrangerReason::Refused(refusal) => self.findings.warning(
                     "unreadable",
                     format!("{packets} from {from} cannot be read: {refusal}"),
@@ -218,5 +224,20 @@ impl ClusterJudge<'_> {
                 ),
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::health::scene::Scene;
+    use wire::Refusal;
+    use wire::sealing::Destination;
+
+    #[test]
+    fn a_packet_that_was_sealed_for_another_address_names_address_translation() {
+        let mut scene = Scene::healthy();
+        scene.refuse(9, Refusal::Misdirected { to: Destination::process(([10, 0, 0, 4], 4000).into()) });
+        let (message, advice) = scene.told("unreadable");
+        assert!(message.contains("(NAT)") && advice.contains("without address translation"));
     }
 }
