@@ -6,7 +6,7 @@ use std::io::{self, Read, Write};
 use std::process::Stdio;
 
 /// With the name of its service.
-struct Stateless(Option<&'static str>);
+pub struct Stateless(pub Option<&'static str>);
 
 impl StateMachine for Stateless {
     fn apply(&mut self, _: &Value<'_>, _: &mut Vec<u8>) {}

@@ -1,7 +1,9 @@
-//! `paxos status` and `paxos exporter` while keys are replaced, and while the order moves.
+//! `paxos status` and `paxos exporter` while keys are replaced, the order moves, and processes end.
 
-use crate::cluster::{Cluster, Proc, until};
+use crate::cluster::{Cluster, PATIENCE, Proc, until};
+use crate::retention::Stateless;
 use crate::sealed::{self, line, scrape, write_keys};
+use paxos::{Config, Replica};
 use serde_json::Value;
 use std::process::Stdio;
 
@@ -78,4 +80,51 @@ fn the_tools_follow_a_move_and_see_an_outage_there() {
     drop(acceptors);
     shows(&exporter, &["paxos_healthy 0", "paxos_acceptors_voting 0"]);
     status(false);
+}
+
+#[test]
+fn the_exporter_counts_a_learner_that_fails_but_no_signal_and_no_mistake() {
+    let cluster = Cluster::with("1", SETTINGS);
+    let ([mut acceptor], _proposer) = (cluster.acceptors([1]), cluster.proposers([1]));
+    let (exporter, [mut failing, mut interrupted]) = (exporter(&cluster), cluster.learners([1, 2]));
+    cluster.client(1, "a\n", &[]).succeeds();
+    failing.prints(1);
+    interrupted.prints(1);
+    interrupted.terminates();
+    cluster.role("learner", 3, &["--after", "12345678.9.0"]).fails();
+    acceptor.kill();
+    let _new_log = cluster.acceptors([1]);
+    failing.fails();
+    let latest = "paxos_process_failure_age_seconds{kind=\"learner\",id=\"1\",";
+    until(|| Some(scrape(&exporter)).filter(|page| page.contains(latest)).ok_or("no failure".into()));
+    shows(&exporter, &["paxos_process_failures_total{kind=\"learner\"} 1"]);
+}
+
+#[test]
+fn a_new_exporter_knows_a_stopped_service_until_it_is_released() {
+    let cluster = Cluster::with("1", SETTINGS);
+    let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
+    let config = Config::load(cluster.conf()).unwrap();
+    let [orders, _stock] = [(7, "orders"), (8, "stock")].map(|(id, name)| {
+        let replica = Replica::open(&config, id, cluster.conf().with_file_name(name), Stateless(Some(name)));
+        replica.inspect(|replica| drop(replica.call(b"first", PATIENCE).unwrap())).unwrap()
+    });
+    drop(orders);
+    let exporter = exporter(&cluster);
+    shows(&exporter, &["{service=\"orders\"} -1", "{service=\"stock\"} 0"]);
+    cluster.run(&["release"], cluster.conf(), &["--service", "orders", "--yes"], Stdio::null()).succeeds();
+    until(|| {
+        Some(scrape(&exporter)).filter(|page| !page.contains("orders")).ok_or("it is still listed".into())
+    });
+}
+
+#[test]
+fn a_short_wait_makes_no_healthy_cluster_fail() {
+    let cluster = Cluster::with("1", "heartbeat 100ms\nsuspect 300ms\nstatus 200ms\n");
+    let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
+    cluster.client(1, "a\n", &[]).succeeds();
+    until(|| {
+        let ended = cluster.run(&["status"], cluster.conf(), &["--wait", "10ms"], Stdio::null()).ends();
+        if ended.code == Some(0) { Ok(()) } else { Err(String::from_utf8_lossy(&ended.stdout).into()) }
+    });
 }

@@ -14,6 +14,7 @@ mod command;
 mod describing;
 mod earlier;
 mod end;
+mod failure;
 mod growth;
 mod guests;
 mod journal_thread;
@@ -43,6 +44,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use wire::Role;
+use wire::status::LearnerTask;
 
 /// How often a turn goes back and forth between the roles and the application at most.
 const EXCHANGES: usize = 4;
@@ -77,6 +79,8 @@ pub struct Reactor {
     departed: Option<HostedRole>,
     /// The service manager has heard that the process is ready.
     is_ready: bool,
+    /// The work of a command's learner, once watchers are to hear of its failure.
+    task: Option<LearnerTask>,
 }
 
 /// Tells the data directory of a node for a configuration. `None`: its acceptor is volatile.
@@ -104,6 +108,7 @@ impl Reactor {
             wait_max: None,
             departed: None,
             is_ready: false,
+            task: None,
         })
     }
 

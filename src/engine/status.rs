@@ -16,7 +16,7 @@ use pulse::PulseSlot;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use wire::status::{NEVER, state};
+use wire::status::{LearnerTask, NEVER, state};
 use wire::{ProcessStatus, Role};
 use zerocopy::FromZeros;
 
@@ -28,6 +28,8 @@ pub struct Reporter {
     /// `None`: the status is never sent.
     period: Option<Nanos>,
     due: Nanos,
+    /// The uptime in the last status, in milliseconds.
+    up_ms: u64,
     /// The fields that never change.
     constant: ProcessStatus,
     /// How long writes to the journal took since the last status, µs.
@@ -49,6 +51,8 @@ pub struct Reporter {
     pub pulse: Option<PulseSlot>,
     /// The protocol level of the log, as the node knows it.
     pub log_level: u8,
+    /// Only a learner that is about to end with an error has it.
+    pub failed_task: Option<LearnerTask>,
 }
 
 impl Reporter {
@@ -67,6 +71,7 @@ impl Reporter {
         Reporter {
             period: conf.status.map(nanos),
             due: 0,
+            up_ms: 0,
             constant,
             syncs: Histogram::new_with_max(SYNC_US_MAX, 2).expect("the bounds are valid"),
             syncs_all: (0, 0),
@@ -78,6 +83,7 @@ impl Reporter {
             next_space_check: 0,
             pulse: None,
             log_level: 0,
+            failed_task: None,
             page: rustix::param::page_size() as u64,
         }
     }
@@ -102,6 +108,12 @@ impl Reporter {
         self.output_bytes += bytes as u64;
     }
 
+    /// Whether the learner has printed anything.
+    #[inline]
+    pub fn has_printed(&self) -> bool {
+        self.output_bytes > 0
+    }
+
     /// The engine's part of the status that is due. The next one is due a period later.
     pub fn report(&mut self, now: Nanos, stats: &Stats) -> ProcessStatus {
         self.due = now + self.period.unwrap_or(Nanos::MAX / 2);
@@ -110,7 +122,9 @@ impl Reporter {
         }
         let mut status = ProcessStatus::new_zeroed();
         status.clone_from(&self.constant);
-        status.up_ms = (now / 1_000_000).into();
+        // Watchers take the same uptime for a duplicate, and a last status may follow a regular one at once.
+        self.up_ms = (now / 1_000_000).max(self.up_ms + 1);
+        status.up_ms = self.up_ms.into();
         status.mark(state::GSO, stats.gso);
         status.mark(state::GRO, stats.gro);
         (status.received, status.sent) = (stats.received.into(), stats.sent.into());
@@ -126,6 +140,9 @@ impl Reporter {
             self.syncs.reset();
         }
         (status.syncs, status.sync_total_us) = (self.syncs_all.0.into(), (self.syncs_all.1 / 1000).into());
+        if let Some(task) = self.failed_task {
+            status.set_failed_task(task);
+        }
         status.memory = self.memory().into();
         status.free = self.free().into();
         status
@@ -188,6 +205,16 @@ mod tests {
         assert!(status.is(state::DURABLE) && !status.is(state::GSO));
         assert!(status.memory.get() > 100_000, "a process takes memory");
         assert!(status.free.get() > 100_000, "a host has some left");
+    }
+
+    #[test]
+    fn a_last_status_right_after_a_regular_one_is_no_duplicate() {
+        let mut reporter = reporter("");
+        let regular = reporter.report(S, &Stats::default());
+        reporter.failed_task = Some(LearnerTask::Printing);
+        let last = reporter.report(S, &Stats::default());
+        assert!(last.up_ms > regular.up_ms);
+        assert_eq!([regular, last].map(|status| status.failed_task()), [None, reporter.failed_task]);
     }
 
     #[test]

@@ -21,6 +21,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
 use wire::Role;
+use wire::status::LearnerTask;
 
 /// However short `suspect` is, a learner needs this long to find the cluster, and to hear of a trimmed log.
 const TIMEOUT_MIN: Nanos = 2000 * MS;
@@ -127,7 +128,11 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     };
     reactor.add(&conf, Role::Learner, learner)?;
     let is_finite = args.until_now || args.until_idle.is_some();
+    let is_named = args.output.is_some() || !args.role.id.is_auto;
     let end = roles::run(&args.role, Role::Learner, &mut reactor, |now, reactor| {
+        if is_named && (position.is_some() || reactor.has_printed()) {
+            reactor.report_failures(LearnerTask::Printing);
+        }
         let learner = reactor.learner_mut().filter(|_| is_finite);
         learner.map_or(NextTurn::Whenever, |learner| finish.turn(now, learner))
     });

@@ -12,6 +12,8 @@ pub mod hosts;
 pub mod interrupt;
 pub mod json;
 pub mod listen;
+mod log_head;
 pub mod metrics;
+mod services;
 pub mod successor;
 pub mod watcher;

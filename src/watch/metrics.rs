@@ -4,10 +4,11 @@
 //! Names follow its conventions: base units, and `_total` at the end of counters. Counters start at
 //! 0 again when a process restarts.
 
-use paxos_core::health::cluster::ClusterView;
+use paxos_core::health::cluster::{ClusterView, ProcessFailure, Totals};
 use paxos_core::health::finding::{self, Finding, Severity};
 use paxos_core::health::judge::KINDS;
 use paxos_core::health::process::{ObservedProcess, ObservedPulse, ObservedReplica, ProcessKey};
+use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use std::collections::BTreeMap;
 use std::fmt::Write;
@@ -133,6 +134,7 @@ pub fn text(cluster: &ClusterView, findings: &[Finding], now: Nanos) -> String {
     let mut page = MetricsPage(String::new());
     page.cluster(cluster, findings, now);
     page.tolerance(cluster, now);
+    page.totals(&cluster.totals, now);
     let all = latest(cluster);
     let each = |value: fn(&ObservedProcess, Nanos) -> f64| {
         all.iter().map(move |process| (labels(process), value(process, now))).collect::<Vec<_>>()
@@ -309,6 +311,36 @@ impl MetricsPage {
         );
     }
 
+    fn totals(&mut self, totals: &Totals, now: Nanos) {
+        let seconds = |time: Nanos| (time / MS) as f64 / 1e3;
+        self.family(
+            COUNTER,
+            "paxos_unavailable_seconds_total",
+            "Time in which the cluster was down, or held its clients back.",
+            [(String::new(), seconds(totals.unavailable))],
+        );
+        let elections = [(String::new(), totals.elections as f64)];
+        self.family(COUNTER, "paxos_elections_total", "Elections that a proposer has won.", elections);
+        let kinds =
+            [("learner", &totals.learners), ("archiver", &totals.archivers), ("replica", &totals.replicas)];
+        self.family(
+            COUNTER,
+            "paxos_process_failures_total",
+            "Processes of this kind that have ended with an error.",
+            kinds.map(|(kind, failures)| (format!("kind=\"{kind}\""), failures.count as f64)),
+        );
+        let latest = kinds.into_iter().filter_map(|(kind, failures)| {
+            let ProcessFailure { at, id, address } = failures.latest?;
+            let labels = format!("kind=\"{kind}\",id=\"{id}\",host=\"{}\"", address.ip());
+            Some((labels, seconds(now.saturating_sub(at))))
+        });
+        self.gauge(
+            "paxos_process_failure_age_seconds",
+            "Time since the latest failure of this kind.",
+            latest,
+        );
+    }
+
     fn cluster(&mut self, cluster: &ClusterView, findings: &[Finding], now: Nanos) {
         let voting = cluster.live(Role::Acceptor, now).filter(|process| process.is(state::MEMBER)).count();
         for (name, help, value) in [
@@ -464,7 +496,9 @@ mod tests {
         assert!(names(include_str!("../../docs/operate/watching.md")).is_subset(&there));
         let dashboard = include_str!("../../docs/operate/grafana-dashboard.json");
         serde_json::from_str::<serde_json::Value>(dashboard).expect("it is JSON");
-        let drawn = names(dashboard);
+        let mut drawn = names(dashboard);
+        // Gateways and archivers write these themselves. test_monitoring.py checks them.
+        drawn.retain(|name| !name.starts_with("paxos_gateway_") && !name.starts_with("paxos_archive_"));
         assert!(drawn.len() > 10 && drawn.is_subset(&there), "{:?}", drawn.difference(&there));
     }
 

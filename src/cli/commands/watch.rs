@@ -30,7 +30,8 @@ pub struct StatusArgs {
     /// Configuration file of the cluster
     conf: PathBuf,
     /// How long to listen, as in `3s`; by default a bit longer than two periods of `status` in the
-    /// configuration. With many clients and learners it may take up to twice as long
+    /// configuration. A shorter time is extended to that if it finds a problem. With many clients and
+    /// learners it may take up to twice as long
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
     /// Print one JSON object instead of a table
@@ -93,7 +94,13 @@ pub fn status(args: &StatusArgs) -> Result<ExitCode, CommandError> {
 /// Listens to a cluster, and then to those that its order has moved to.
 fn examine(conf: &Conf, wait: Option<Duration>, moves_left: usize) -> Result<Vec<Verdict>, String> {
     let mut listener = StatusListener::open(conf)?;
-    listener.listen_for(wait.unwrap_or(listener.cluster.warm_up()))?;
+    let warm_up = listener.cluster.warm_up();
+    let first = wait.unwrap_or(warm_up);
+    listener.listen_for(first)?;
+    // A process that has not had the time to report twice looks faulty.
+    if first < warm_up && problems(&judge(&listener.cluster, listener.now())) > 0 {
+        listener.listen_for(warm_up - first)?;
+    }
     let (now, mut cluster) = (listener.now(), listener.into_cluster());
     let mut verdicts = Vec::new();
     if cluster.has_moved(now) && moves_left > 0 {
@@ -117,6 +124,7 @@ pub fn top(path: &Path) -> Result<ExitCode, CommandError> {
 pub fn exporter(args: &ExporterArgs) -> Result<ExitCode, CommandError> {
     let mut watcher = watch(&args.conf)?;
     let (server, mut requests) = Gateway::start_exporter(args.listen).map_err(super::gateway::explain)?;
+    watcher.track_services();
     watcher.listener.listen_for(watcher.cluster().warm_up())?;
     log::info!(target: "paxos", "serving the metrics of {} at {}/metrics", args.conf.display(), server.url());
     while !interrupt::is_interrupted() {

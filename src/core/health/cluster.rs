@@ -8,9 +8,11 @@ mod members;
 mod nodes;
 mod queries;
 mod recovery;
+mod services;
 #[cfg(test)]
 mod tests;
 mod tolerance;
+mod totals;
 
 use super::process::{
     ObservedProcess, ObservedPulse, ObservedReplica, ObservedSeat, ProcessKey, StatusReport, printable,
@@ -26,6 +28,9 @@ use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 pub use nodes::{LocalFacts, ObservedNode, address_text};
 pub use queries::{Deafness, ListedProcess};
+use services::RecordedServices;
+pub use services::{ReplicaServices, ServiceQuery};
+pub use totals::{FailureCount, ProcessFailure, Totals};
 use wire::status::state;
 use wire::{Body, HeldKey, Packet, ProcessId, ProcessStatus, Refusal, ReplicaCondition, Retention, Role};
 
@@ -100,6 +105,9 @@ pub struct ClusterView {
     events: VecDeque<ClusterEvent>,
     /// The latest report of saved positions, and its log. Logs of level 1 have none.
     retention: Option<(u32, Retention)>,
+    /// Empty unless the listener calls [`ClusterView::update_services`].
+    services: RecordedServices,
+    pub totals: Totals,
     /// Packets of this cluster, of any kind.
     pub packets: u64,
     /// Reports of processes for which there was no room.
@@ -132,6 +140,8 @@ impl ClusterView {
             leader_since: now,
             events: VecDeque::new(),
             retention: None,
+            services: RecordedServices::default(),
+            totals: Totals::default(),
             packets: 0,
             left_out: 0,
         }
@@ -213,7 +223,11 @@ impl ClusterView {
             let (sender, reason) = (packet.sender, printable(reason));
             let is_same =
                 |old: &&ObservedPulse| old.sender == sender && old.health.condition == health.condition;
-            let since = self.pulse(id).filter(is_same).map_or(now, |old| old.since);
+            let since = self.pulse(id).filter(is_same).map(|old| old.since);
+            if since.is_none() && health.condition() == ReplicaCondition::Failed {
+                self.count_failed_replica(sender, ProcessFailure { at: now, id, address: from });
+            }
+            let since = since.unwrap_or(now);
             self.pulses
                 .insert(id, ObservedPulse { at: now, since, sender, address: from, health: *health, reason });
         }
@@ -279,7 +293,11 @@ impl ClusterView {
             }
         }
         if status.is(state::ENDING) {
-            self.event(now, format!("{sender} has ended"));
+            let failed = status.failed_task().filter(|_| sender.role == Role::Learner);
+            self.event(now, format!("{sender} has {}", if failed.is_some() { "failed" } else { "ended" }));
+            if let Some(task) = failed {
+                self.count_failed_learner(task, ProcessFailure { at: now, id: sender.id, address: from });
+            }
         }
         self.add_digests(key, log, &status);
         if sender.role == Role::Proposer {

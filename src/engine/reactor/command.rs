@@ -19,7 +19,8 @@ impl Reactor {
     ) -> Result<End, ReactorError> {
         let mut events = Events::new();
         loop {
-            if let Some(end) = self.step(&mut events, Duration::MAX, &mut command)? {
+            let end = self.step(&mut events, Duration::MAX, &mut command);
+            if let Some(end) = end.inspect_err(|_| self.note_failure())? {
                 return Ok(end);
             }
         }
@@ -77,6 +78,13 @@ impl Reactor {
     pub fn print_to(&mut self, output: Stdout) {
         output.watch(&self.event_loop.poller, OUTPUT);
         self.output = Some(output);
+    }
+
+    /// Whether the learner has printed a value from its present cluster.
+    #[inline]
+    pub fn has_printed(&self) -> bool {
+        let mut learners = self.clusters.iter().filter_map(|cluster| cluster.sockets(Role::Learner));
+        learners.any(|sockets| sockets.reporter.has_printed())
     }
 
     /// Ends the printing, and returns the output.

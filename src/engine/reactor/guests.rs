@@ -150,6 +150,9 @@ impl Reactor {
                 Some(Stop::Moved) if name == Role::Learner => {}
                 Some(Stop::Moved) => self.migrate(name),
                 Some(stop) => {
+                    if name == Role::Learner {
+                        self.note_stop(stop);
+                    }
                     let departure =
                         self.remove(name).map(|role| Departure { role, outcome: Ok(End::Role(stop)) });
                     self.departures.extend(departure);

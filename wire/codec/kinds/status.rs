@@ -105,7 +105,8 @@ body! {
         /// Writes to its log that were made durable.
         pub syncs: U64,
         /// Time that these took, together, µs. Leader and client, from release 0.7 on: the estimated
-        /// rate of its path, bytes per second.
+        /// rate of its path, bytes per second. Learner, from release 0.9 on, in its last status: 1 if it
+        /// has failed, 2 if it is an archiver that has failed, otherwise 0.
         pub sync_total_us: U64,
         /// Memory that the process takes (resident), bytes.
         pub memory: U64,
@@ -184,6 +185,15 @@ pub mod state {
     ];
 }
 
+/// The work of a learner that tells watchers when it fails.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LearnerTask {
+    /// `paxos learner`
+    Printing = 1,
+    /// `paxos backup --follow`
+    Archiving = 2,
+}
+
 /// The bit of [`ProcessStatus::heard`] by which an acceptor says that it hears its leader.
 pub const HEARS_LEADER: u16 = 1 << 15;
 /// A digest is told for the greatest multiple of these that is no greater than `decided_until`, as
@@ -219,6 +229,18 @@ impl ProcessStatus {
     /// These roles write no log, so the field is free, and older watchers still accept the packet.
     pub fn set_path_rate(&mut self, rate: u64) {
         self.sync_total_us = rate.into();
+    }
+
+    /// The task at which a learner has failed. Ask only of a learner's last status.
+    pub fn failed_task(&self) -> Option<LearnerTask> {
+        [LearnerTask::Printing, LearnerTask::Archiving]
+            .into_iter()
+            .find(|task| self.sync_total_us == *task as u64)
+    }
+
+    /// Says that a learner has failed. It uses the free field, as [`ProcessStatus::set_path_rate`] does.
+    pub fn set_failed_task(&mut self, task: LearnerTask) {
+        self.sync_total_us = (task as u64).into();
     }
 
     /// Sets this bit of [`state`] where it holds.

@@ -26,6 +26,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 use wire::MemberList;
+use wire::status::LearnerTask;
 
 /// Holds the last member list, because all hosts that the configuration names may be gone at the next start.
 const MEMBERS: &str = "members";
@@ -67,6 +68,8 @@ struct ArchiverHost<'a> {
     members: Option<MemberList>,
     /// Passes that hear nobody alternate between the hosts of the list and those of the file.
     ignores_members: bool,
+    /// This run has reached the end of the log, so its command line fits the cluster.
+    has_caught_up: bool,
     has_hung_up: Arc<AtomicBool>,
     steady: (u64, Instant),
     /// When the metrics were written last, and whether that worked.
@@ -96,6 +99,7 @@ pub fn run(args: &FollowArgs, conf: Conf, path: &Path, log_only: bool) -> Result
         conf,
         members: stored_members(path),
         ignores_members: false,
+        has_caught_up: false,
         has_hung_up,
         steady: (0, Instant::now()),
         reported: (Instant::now(), true),
@@ -195,8 +199,16 @@ impl ArchiverHost<'_> {
         let mut reader =
             LogReader::open(&conf, spare_id(), ReactorOwner::Embedder, |setup| self.archiver.learner(setup))?;
         reader.timeout = Duration::MAX;
-        let (mut transfers, idle_wait) = (Transfers::new(&conf), reader.wait);
+        self.follow(&conf, &mut reader).inspect_err(|_| reader.reactor.note_failure())
+    }
+
+    /// Archives what the reader delivers, until the pass ends.
+    fn follow(&mut self, conf: &Conf, reader: &mut LogReader) -> Result<(), CommandError> {
+        let (mut transfers, idle_wait) = (Transfers::new(conf), reader.wait);
         while !interrupt::is_interrupted() {
+            if self.has_caught_up {
+                reader.reactor.report_failures(LearnerTask::Archiving);
+            }
             if self.has_hung_up.swap(false, Ordering::Relaxed) {
                 let _ = reader.reactor.reload_keys(); // it logs a failure
             }
@@ -217,11 +229,12 @@ impl ArchiverHost<'_> {
                 _ => error,
             })?;
             self.report();
-            if !self.act(now, &mut reader, &mut transfers)? {
+            if !self.act(now, reader, &mut transfers)? {
                 self.ignores_members = reader.learner().log_id() == 0 && !self.ignores_members;
                 break;
             }
-            self.remember_members(&reader);
+            self.remember_members(reader);
+            self.has_caught_up |= reader.learner().has_read_to_end();
         }
         Ok(())
     }
