@@ -168,7 +168,7 @@ submit() {
 expect_all() { until_true 20 "$1: the learners do not print what was submitted" learned_all; }
 
 install first
-inside systemd-analyze verify --man=no /usr/lib/systemd/system/paxos-{acceptor,proposer,learner,node,archive}@.service >"$RESULTS/logs/verify.log" 2>&1 ||
+inside systemd-analyze verify --man=no /usr/lib/systemd/system/paxos-{acceptor,proposer,learner,node,archive,exporter}@.service >"$RESULTS/logs/verify.log" 2>&1 ||
     problem "systemd-analyze verify fails"
 if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(head -n 3 "$RESULTS/logs/verify.log")"; fi
 [[ $(inside paxos check /etc/paxos/paxos.conf | wc -l) -ge 13 ]] || problem "the configuration is not understood"

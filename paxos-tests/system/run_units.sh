@@ -36,7 +36,8 @@ if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(he
 for unit in "$place"/units/*.service; do
     supervision=(Type=notify WatchdogSec=30)
     # Verifying a large backup may outlast any watchdog. The alert on the archive's age notices a hung archiver.
-    [[ $unit != */paxos-archive@.service ]] || supervision=(Type=exec)
+    # Prometheus notices a hung exporter itself.
+    [[ $unit != */paxos-archive@.service && $unit != */paxos-exporter@.service ]] || supervision=(Type=exec)
     for line in "${supervision[@]}" Restart=on-failure User=paxos StateDirectory=paxos ProtectSystem=strict CapabilityBoundingSet=; do
         grep -qxF "$line" "$unit" || problem "${unit##*/} lacks $line"
     done
