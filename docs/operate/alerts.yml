@@ -1,79 +1,212 @@
-# Alert rules for Prometheus. A job stands for one cluster, and may have several exporters.
+# Alert rules for Prometheus 2 and 3. watching.md says what each alert means.
+#
+# The labels job, cluster, namespace, app and service together name one cluster, which may have
+# several exporters. Outside Kubernetes there is usually only the job, and absent labels do no harm.
 #
 # A sample stays current until the next scrape, by default for a minute. So a rule waits for 90 s
 # where one unlucky sample, as during an election, must not wake anybody. If you scrape every 15 s,
 # 30 s are enough.
 #
-# The rules on failure tolerance believe the exporter that hears most, because the host of another
-# one may be cut off.
+# The rules on outages believe the exporter that hears most, because the host of another one may be
+# cut off.
 groups:
   - name: paxos
     interval: 15s
     rules:
       - alert: PaxosDown
-        expr: max by (job) (paxos_failure_tolerance) < 0
+        expr: max by (job, cluster, namespace, app, service) (paxos_failure_tolerance) < 0
         for: 90s
         labels: {severity: critical}
         annotations:
-          summary: "The cluster {{ $labels.job }} decides nothing."
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            decides nothing.
           description: Run `paxos status`, and follow the remedy of the first problem.
 
+      # One good sample restarts a delay, so this rule adds up the seconds: 15 % of ten minutes are
+      # 90 s. Its second half ends the alert soon after the outage.
+      - alert: PaxosUnavailable
+        expr: >-
+          min by (job, cluster, namespace, app, service)
+            (rate(paxos_unavailable_seconds_total[10m]) and paxos_unavailable_seconds_total) > 0.15
+          and min by (job, cluster, namespace, app, service)
+            (rate(paxos_unavailable_seconds_total[3m]) and paxos_unavailable_seconds_total) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            did not serve its clients for {{ $value | humanizePercentage }} of the last ten minutes.
+          description: >-
+            Run `paxos status`, and follow the remedy of the first problem. If it finds none, the
+            outage comes and goes, and `paxos top` shows it.
+
+      # The Prometheus operator sets `service` itself, and renames ours to `exported_service`.
       - alert: PaxosServiceDown
-        expr: max by (job, service) (paxos_service_failure_tolerance) < 0
+        expr: max by (job, cluster, namespace, app, service, exported_service) (paxos_service_failure_tolerance) < 0
         for: 90s
         labels: {severity: critical}
         annotations:
-          summary: "No replica of the service {{ $labels.service }} in {{ $labels.job }} answers."
-          description: Run `paxos status`, and read the logs of the replicas.
+          summary: >-
+            No replica of the service {{ or $labels.exported_service $labels.service "without a name" }}
+            answers in the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
+          description: >-
+            Start its replicas, or read their logs if they run. If the service is retired for good,
+            run `paxos release`.
 
       - alert: PaxosNoReplica
-        expr: min by (job) (paxos_problem{kind="no-replica"}) > 0
+        expr: min by (job, cluster, namespace, app, service) (paxos_problem{kind="no-replica"}) > 0
         for: 90s
         labels: {severity: critical}
         annotations:
-          summary: "The cluster {{ $labels.job }} has had replicas, and none is heard."
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            has had replicas, and none is heard.
           description: Start the program of the service. `paxos status` has further advice.
 
       - alert: PaxosDataAtRisk
-        expr: max by (job, kind) (paxos_problem{kind=~"learners-differ|replicas-differ|needs-recovery|keys-conflict"}) > 0
+        expr: >-
+          max by (job, cluster, namespace, app, service, kind)
+            (paxos_problem{kind=~"learners-differ|logs-differ|replicas-differ|needs-recovery|keys-conflict"}) > 0
         labels: {severity: critical}
         annotations:
-          summary: "The cluster {{ $labels.job }} has the problem {{ $labels.kind }}."
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            has the problem {{ $labels.kind }}.
           description: Delete nothing. Run `paxos status`, and follow its remedy.
 
+      # In a job with another name, a target counts if it has served our metrics, or has this alert.
       - alert: PaxosUnmonitored
-        expr: max by (job) (up{job=~"paxos.*"}) == 0 or on () absent(paxos_healthy)
+        expr: >-
+          max by (job, cluster, namespace, app, service) (up) == 0
+            and on (job, cluster, namespace, app, service) (
+              up{job=~"paxos.*"}
+              or max_over_time(paxos_healthy[1h])
+              or ALERTS{alertname="PaxosUnmonitored"}
+            )
+          or on () absent(paxos_healthy)
         for: 90s
         labels: {severity: critical}
         annotations:
-          summary: 'No exporter of {{ or $labels.job "any cluster" }} answers.'
+          summary: >-
+            No exporter of {{ or $labels.app $labels.job "any cluster" }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            answers.
           description: No other alert can fire. Start `paxos exporter`, or correct the targets.
 
-      # The delay lets a rolling restart pass. A cluster of one or two nodes never has a spare.
-      - alert: PaxosNoSpare
-        expr: max by (job) (paxos_failure_tolerance) == 0 and max by (job) (paxos_acceptors_configured) >= 3
+      # Kubernetes drops the target of a pod that cannot be scheduled, so no scrape fails.
+      - alert: PaxosExporterGone
+        expr: >-
+          max by (job, cluster, namespace, app, service) (max_over_time(paxos_healthy{namespace!=""}[6h]))
+          unless on (job, cluster, namespace, app, service) up
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "The next failure may stop the cluster {{ $labels.job }}."
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            has no exporter any more.
+          description: >-
+            No other alert can fire. Check the exporter's pod. If you have removed the cluster,
+            this alert ends after six hours.
+
+      # The delay lets a rolling restart pass. A cluster of one or two nodes never has a spare.
+      - alert: PaxosNoSpare
+        expr: >-
+          max by (job, cluster, namespace, app, service) (paxos_failure_tolerance) == 0
+          and max by (job, cluster, namespace, app, service) (paxos_acceptors_configured) >= 3
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The next failure may stop the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
           description: Stop no node now. `paxos status` names the node that needs attention.
 
       # The kind is no label, because the delay would begin again whenever one problem replaces another.
       - alert: PaxosProblem
-        expr: min by (job) (paxos_healthy) == 0
+        expr: min by (job, cluster, namespace, app, service) (paxos_healthy) == 0
         for: 90s
         labels: {severity: warning}
         annotations:
           summary: >-
-            The cluster {{ $labels.job }} has problems:
-            {{- range printf "max by (kind) (paxos_problem{job=%q}) > 0" $labels.job | query }}
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} has problems:
+            {{- $of := printf "job=%q, cluster=%q, namespace=%q, app=%q, service=%q"
+            $labels.job $labels.cluster $labels.namespace $labels.app $labels.service }}
+            {{- range printf "max by (kind) (paxos_problem{%s}) > 0" $of | query }}
             {{ .Labels.kind }}{{ end }}.
           description: Run `paxos status` on the exporter's host, and follow its remedy.
 
+      # A rolling restart takes about two elections.
+      - alert: PaxosFrequentElections
+        expr: >-
+          max by (job, cluster, namespace, app, service) (increase(paxos_elections_total[30m])) > 8
+          and max by (job, cluster, namespace, app, service) (increase(paxos_elections_total[10m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            The leader of the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            keeps changing.
+          description: >-
+            The logs of the nodes say why each election began. Look for hosts that pause, and for
+            links that fail. Keep `suspect` longer than the longest pause of a host.
+
+      - alert: PaxosProcessFailed
+        expr: max by (job, cluster, namespace, app, service, kind) (increase(paxos_process_failures_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            In the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}, the {{ $labels.kind }}
+            {{- $of := printf "job=%q, cluster=%q, namespace=%q, app=%q, service=%q"
+            $labels.job $labels.cluster $labels.namespace $labels.app $labels.service }}
+            {{- range printf "bottomk(1, paxos_process_failure_age_seconds{%s, kind=%q})" $of $labels.kind | query }}
+            {{ .Labels.id }} on {{ .Labels.host }}{{ end }} has ended with an error.
+          description: >-
+            The last lines of its log name the cause and the remedy. This alert ends an hour after
+            the failure, whether or not the process runs again.
+
+      # With less than 64 MiB, an acceptor cannot reserve another segment.
+      - alert: PaxosDiskAlmostFull
+        expr: >-
+          min by (job, cluster, namespace, app, service, id) (
+            paxos_log_free_bytes and ignoring (state) paxos_process_state{state="durable"} == 1
+          ) < 64 * 1024 * 1024
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Node {{ $labels.id }} of the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            has {{ $value | humanize1024 }}B left on its disk.
+          description: Free some space, or lower `keep`. The node stops voting when its reserve is used up.
+
       - alert: PaxosLastingWarning
-        expr: max by (job, kind) (paxos_warning{kind=~"could-found|filling"}) > 0
+        expr: max by (job, cluster, namespace, app, service, kind) (paxos_warning{kind=~"could-found|filling"}) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "The cluster {{ $labels.job }} has had the warning {{ $labels.kind }} for an hour."
+          summary: >-
+            The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
+            has had the warning {{ $labels.kind }} for an hour.
           description: Run `paxos status`, and follow its remedy.
+
+  # These metrics come from the file of `paxos backup --follow --metrics`, through the node exporter.
+  # Without an archiver, the rules never fire.
+  - name: paxos-archive
+    interval: 15s
+    rules:
+      # The file of a dead archiver stays, and ages. The second half notices a file that has gone.
+      - alert: PaxosArchiveStale
+        expr: >-
+          time() - paxos_archive_current_timestamp_seconds > 120
+          or (
+            time() - max_over_time(paxos_archive_current_timestamp_seconds[1d]) > 120
+            unless on (job, instance) paxos_archive_current_timestamp_seconds
+          )
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive {{ $labels.archive }} on {{ $labels.instance }} is not current."
+          description: A restore would lose the newest values. Start the archiver, or read its log if it runs.
+
+      - alert: PaxosArchiveErrors
+        expr: increase(paxos_archive_failures_total[1h]) + increase(paxos_archive_gaps_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The archive {{ $labels.archive }} on {{ $labels.instance }} has had a failure or a gap."
+          description: Read the archiver's log, and check the archive with `paxos backup --verify`.

@@ -11,7 +11,7 @@ scrape_configs:
   # Give each cluster its own job, with a name that begins with "paxos".
   - job_name: paxos
     static_configs:
-      # List each `paxos exporter` of the cluster, as in ["db1:9464", "db2:9464"].
+      # List each `paxos exporter` and each gateway of the cluster, as in ["db1:9464", "db2:9464"].
       - targets: ["127.0.0.1:9464"]
 
 # The alerts notify somebody only through an Alertmanager:
