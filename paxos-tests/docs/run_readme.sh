@@ -21,7 +21,7 @@ setsid -- timeout "$time_limit" "$BASH" -euo pipefail commands >printed 2>logs/c
 groups+=("$!")
 wait "$!" || fail "a command failed, or the cluster did not stop"
 grep -q '^demo.sh: the same order .*: yes$' printed || fail "the demo gave no verdict"
-grep -v '^demo.sh: ' printed | cmp - <(seq 2 && seq "$n") || fail "expected 1 and 2 from the counter, then 1 to $n from the learner"
+grep -v '^demo.sh: ' printed | cmp - <(seq "$n" && seq 2) || fail "expected 1 to $n from the learner, then 1 and 2 from the counter"
 timeout "$time_limit" "$BASH" -c "$(sed -n 's#^\$ scripts/wire.sh#scripts/wire.sh#p' "$root/README.md")" >explained 2>logs/wire.log ||
     fail "wire.sh cannot read the trace"
 grep -q 'decided .* chosen by .*: "1" "2" "3" ' explained || fail "the trace does not show the first values decided"
