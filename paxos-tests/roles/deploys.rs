@@ -119,11 +119,24 @@ fn replicas_without_a_digest_redo_nothing_if_they_close() {
     });
 }
 
+/// The other replicas often start empty, and must take the restored state.
+#[test]
+fn a_cold_backup_after_a_deploy_replays_nothing_of_the_former_release() {
+    meets("early snapshot promoted", |seed| {
+        format!(
+            "{}; pass 5s; {CHANGE}; {}; pass 1s; back up the disk of acceptor 2; restore; revive replica 1; \
+             revive replica 2; revive replica 3; {READY}",
+            service(seed, THREE, 3),
+            restarts("crash")
+        )
+    });
+}
+
 #[test]
 fn a_replica_that_is_emptied_after_a_deploy_takes_the_state_of_a_peer() {
     meets("fetched", |seed| {
         format!(
-            "{}; pass 5s; {CHANGE}; {}; pass 1s; restart replica 2 with an empty disk; {READY}; {CALLS}",
+            "{}; pass 5s; {CHANGE}; {}; pass 1s; restart replica 2 with an empty disk; {READY}",
             service(seed, THREE, 3),
             restarts("crash")
         )

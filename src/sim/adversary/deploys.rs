@@ -31,7 +31,11 @@ impl Adversary {
             Deploy::Maintain if self.cluster.is_mixed || !world.is_deploy_complete() => {}
             Deploy::Maintain if self.chance.percent(40) => self.empty_replica(),
             Deploy::Maintain => self.take_cold_backup(world),
-            Deploy::Restore if world.has_backup() => self.restore(world),
+            Deploy::Restore if world.has_backup() => {
+                self.say("restore");
+                self.say("revive replica 1"); // first, as the manual says, because only it has the state
+                self.fork();
+            }
             Deploy::Restore => self.settle(world),
             Deploy::End => {
                 self.say(REST);
@@ -98,12 +102,10 @@ impl Adversary {
         self.say(format!("restart replica {id} with an empty disk"));
     }
 
-    /// The restore must replay only the work of the changed code. The backup holds the state of one service, and
-    /// the snapshot of a database is only a spare copy, which may be old.
+    /// The restore must replay only the work of the changed code. The backup holds the state of one service.
     fn take_cold_backup(&mut self, world: &World) {
-        let id = self.acceptor();
-        let has_state = world.service.disks.get(&(id as u16)).is_some_and(|disk| !disk.is_database());
-        if has_state && world.services().len() == 1 && !world.has_backup() {
+        let id = self.chance.between(1, self.cluster.acceptors.min(self.cluster.learners) + 1);
+        if world.services().len() == 1 && !world.has_backup() {
             self.all_remember();
             self.call_and_rest();
             self.wait_out(3_000);

@@ -136,6 +136,7 @@ impl World {
 
     /// Stops an acceptor, and backs up its disk and that of the replica with its id. That may be refused.
     pub(crate) fn back_up_disk(&mut self, id: u16) -> Checked {
+        self.choose_code_for_restore(id);
         self.crash(Who { role: Role::Acceptor, id: Some(id) }, true)?;
         let owner = Owner { cluster: self.cluster, acceptor: id };
         let mut snapshots = Vec::new();

@@ -6,6 +6,7 @@
 
 use super::World;
 use super::replica::ReplicaHost;
+use crate::service::storage::ReplicaDisk;
 use crate::service::subject::Image;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
@@ -42,9 +43,10 @@ impl DeployRecord {
 }
 
 impl World {
-    /// The operator spares a replica that could not save, because its log has warned of that.
+    /// The operator spares a replica that could not save the former commands, because its log has warned of that.
     pub(super) fn deploy_record(&self, id: u16, loaded: &Image) -> DeployRecord {
-        let is_changed = self.service.evolution.former_until.is_some() && !self.service.disks[&id].has_failed;
+        let is_spared = |until| self.service.disks[&id].has_failed && loaded.state.count < until;
+        let is_changed = self.service.evolution.former_until.is_some_and(|until| !is_spared(until));
         DeployRecord { is_changed, idle_since: self.now, kept: loaded.rewritten, ..DeployRecord::default() }
     }
 
@@ -59,6 +61,14 @@ impl World {
         self.service.evolution.former_until = None;
         for replica in self.processes.iter_mut().flatten().filter_map(|process| process.replica.as_mut()) {
             replica.deploy.is_changed = false;
+        }
+    }
+
+    /// The operator restores a backup of this replica's disk with the former code, if its snapshot may be old.
+    /// That of a database is only a spare copy, and a replica that was spared has failed to save.
+    pub(super) fn choose_code_for_restore(&mut self, id: u16) {
+        if !self.is_deploy_complete() || self.service.disks.get(&id).is_none_or(ReplicaDisk::is_database) {
+            self.end_changed_behaviour();
         }
     }
 
