@@ -31,6 +31,7 @@ use crate::limits::{GUEST_PERIOD, MS};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;
+use core::ops::Range;
 use crowd::CrowdControl;
 use wire::{Body, Hello, Packet, ProcessId, Refusal, Role, flags};
 
@@ -40,6 +41,11 @@ const NUMBER_TIME_MIN: Nanos = 500 * MS;
 /// eight times this.
 const AGAIN: Nanos = 20 * MS;
 const DOUBLINGS: u32 = 3;
+/// While answers come too late to count, the pause doubles up to this many times more. The questions may be
+/// what fills the path's queue.
+const LATE_DOUBLINGS: u32 = 3;
+/// A late answer is recognized for this many times [`Presence::number_time`].
+const LATE_NUMBERS: u64 = 16;
 /// How often a start is asked that says no more, half of the times through its group. Its address may be
 /// forged: two questions and an answer are three packets for one, as many as QUIC allows (RFC 9000, 8.1).
 const REPEATS: u32 = 4;
@@ -107,12 +113,23 @@ struct Asked {
     first: Nanos,
     last: Nanos,
     times: u32,
+    /// How often late answers have doubled the pause.
+    backoff: u32,
+    /// A late answer has come since the last question.
+    is_late: bool,
 }
 
 impl Asked {
     /// When the next one is due.
     fn next(&self, again: Nanos) -> Nanos {
-        self.times.checked_sub(1).map_or(0, |doublings| self.last + (again << doublings.min(DOUBLINGS)))
+        let pause = |doublings: u32| again << (doublings.min(DOUBLINGS) + self.backoff);
+        self.times.checked_sub(1).map_or(0, |doublings| self.last + pause(doublings))
+    }
+
+    /// Another question leaves.
+    fn repeat(&mut self, now: Nanos) {
+        self.backoff = (self.backoff + u32::from(core::mem::take(&mut self.is_late))).min(LATE_DOUBLINGS);
+        (self.last, self.times) = (now, self.times + 1);
     }
 }
 
@@ -145,6 +162,8 @@ struct Greeting {
     answers: bool,
     /// It answers a question that was sent once, and so measures the round trip.
     is_timely: bool,
+    /// It answers a question that is too old to count.
+    is_late: bool,
     /// It asks this process through a group.
     is_detour: bool,
 }
@@ -262,8 +281,8 @@ impl Presence {
         packet: &Packet<'_>,
     ) -> Result<(), Refusal> {
         let sequence = packet.header.sequence();
-        let Greeting { asks, answers, is_timely, is_detour } = match packet.body {
-            Body::Hello(hello, ..) if hello.asked().is_some() => self.read_hello(now, hello, packet),
+        let Greeting { asks, answers, is_timely, is_late, is_detour } = match packet.body {
+            Body::Hello(hello, ..) if hello.asked().is_some() => self.read_hello(now, at, hello, packet),
             _ => Greeting::default(),
         };
         self.packets += 1;
@@ -272,6 +291,9 @@ impl Presence {
         // Only a server knows whether there is a crowd, so a guest follows its example.
         if is_detour && self.me.role.is_guest() {
             (known.needs_detour, self.crowd.has_seen_detour) = (true, true);
+        }
+        if is_late {
+            known.asked[usize::from(!is_known)].is_late = true;
         }
         if answers {
             let first = known.answer.filter(|_| is_known).map_or((now, sequence), |answer| answer.first);
@@ -314,16 +336,23 @@ impl Presence {
     }
 
     #[cold]
-    fn read_hello(&self, now: Nanos, hello: &Hello, packet: &Packet<'_>) -> Greeting {
+    fn read_hello(&self, now: Nanos, at: usize, hello: &Hello, packet: &Packet<'_>) -> Greeting {
         let asks = packet.has(flags::ASK);
-        let brings = |is_first| {
-            let number =
-                |age| self.number(now.saturating_sub(age), packet.sender, hello.wants_group(), is_first);
-            !asks && [0, self.number_time].into_iter().any(|age| number(age) == hello.answered.get())
+        let brings = |is_first, ages: Range<u64>| {
+            let times = ages.map(|age| now.saturating_sub(age * self.number_time));
+            let mut numbers =
+                times.map(|time| self.number(time, packet.sender, hello.wants_group(), is_first));
+            !asks && numbers.any(|number| number == hello.answered.get())
         };
-        let is_timely = brings(true);
+        let is_timely = brings(true, 0..2);
+        let answers = is_timely || brings(false, 0..2);
+        // Only the open questions count, so that a recording of older answers slows nobody.
+        let asked = self.known[at].iter().flat_map(|known| known.asked).filter(|asked| asked.times > 0);
+        let oldest =
+            asked.map(|asked| (now / self.number_time).saturating_sub(asked.first / self.number_time));
+        let is_late = !answers && oldest.max().is_some_and(|age| brings(false, 2..age.min(LATE_NUMBERS) + 1));
         let is_detour = asks && hello.wants_group() && hello.asked() == Some((self.me.role, self.me.id));
-        Greeting { asks, answers: is_timely || brings(false), is_timely, is_detour }
+        Greeting { asks, answers, is_timely, is_late, is_detour }
     }
 
     /// The start at this place has answered a question that was sent once.
@@ -397,7 +426,7 @@ impl Presence {
                 if asked.times == 0 {
                     known.timed = Some(now);
                 }
-                (asked.last, asked.times) = (now, asked.times + 1);
+                asked.repeat(now);
             }
             if asked.times >= waiting.until {
                 self.waiting.remove(at);

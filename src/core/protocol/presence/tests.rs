@@ -86,3 +86,38 @@ fn a_learner_that_follows_no_log_yet_asks_the_acceptors_at_once() {
         assert_eq!(questions_of_learner(is_crowded, true, 700 * MS)[0].0, 1, "{is_crowded:?}");
     }
 }
+
+/// The times at which an acceptor asks a proposer that it hears every 10 ms, in milliseconds. `round_trip`
+/// tells how long the answer to a question takes, if it comes. Also returns when the proposer is believed.
+fn questions_until_belief(round_trip: impl Fn(u64) -> Option<u64>) -> (Vec<u64>, Option<u64>) {
+    let (me, peer) = (setup(Role::Acceptor, 1, 9).me, setup(Role::Proposer, 2, 5).me);
+    let mut presence = Presence::new(me, 500 * MS, 7);
+    let (mut questions, mut answers) = (Vec::new(), Vec::new());
+    let belief = (1..2_000).map(|tick| 10 * tick).find(|&ms| {
+        let due = answers.iter().position(|(at, _)| *at <= ms).map(|at| answers.remove(at));
+        let hello = due.map_or(Hello { answered: 0.into() }, |(_, answer)| answer);
+        let packet = TestPacket::new(peer, Stamp::default(), &hello, &[]);
+        let is_believed = presence.hear(ms * MS, address(peer.role, 2), &packet.parse()).is_ok();
+        if let Some((_, question)) = presence.question(ms * MS) {
+            questions.push(ms);
+            answers.extend(round_trip(ms).map(|time| (ms + time, question)));
+        }
+        is_believed
+    });
+    (questions, belief)
+}
+
+#[test]
+fn questions_back_off_while_their_answers_come_late_but_not_while_they_are_lost() {
+    for (round_trip, pause) in [(Some(1_400), 1_280), (Some(5_000), 1_280), (None, 160)] {
+        let (questions, belief) = questions_until_belief(|_| round_trip);
+        let [.., before, last] = questions[..] else { panic!("{questions:?}") };
+        assert_eq!((last - before, belief), (pause, None), "{round_trip:?}");
+    }
+}
+
+#[test]
+fn a_peer_that_has_answered_late_is_believed_soon_after_the_queue_is_gone() {
+    let (_, belief) = questions_until_belief(|ms| Some(if ms < 10_000 { 1_400 } else { 10 }));
+    assert!(belief.is_some_and(|ms| (10_000..11_300).contains(&ms)), "{belief:?}");
+}
