@@ -15,6 +15,7 @@ mod deploys;
 mod disk_faults;
 mod elections;
 mod flow;
+mod gateways;
 mod health;
 mod lasting_faults;
 mod leaders;

@@ -23,6 +23,7 @@ struct ValueLine {
     sequence: Option<IgnoredAny>,
     instance: Option<IgnoredAny>,
     command: Option<IgnoredAny>,
+    checksum: Option<IgnoredAny>,
 }
 
 pub fn is_batch(headers: &HeaderMap) -> bool {
@@ -64,7 +65,7 @@ impl ValueLine {
     fn has_other_data(&self) -> bool {
         match &self.position {
             Some(position) => position.parse::<Position>().is_err(),
-            None => [self.client, self.session, self.sequence, self.instance, self.command]
+            None => [self.client, self.session, self.sequence, self.instance, self.command, self.checksum]
                 .iter()
                 .any(Option::is_some),
         }

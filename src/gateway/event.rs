@@ -1,7 +1,8 @@
 //! A decided value, and its text for readers.
 
-use paxos_broadcast::{Codec, Position, Value};
+use paxos_broadcast::{Codec, Error, Learner, Position, Value};
 use std::io::Write;
+use std::time::Duration;
 use twox_hash::XxHash3_64;
 
 /// Bytes of an event's text around its value, with numbers of a usual length.
@@ -34,6 +35,8 @@ pub struct Decision {
 /// The first reader formats a value. Formatting all of them would be slower than the cluster decides them.
 pub struct Event {
     pub decision: Decision,
+    /// That of its batch, by which a reader that resumes notices another history.
+    pub checksum: Option<u64>,
     /// The memory that it takes once it is formatted, so that readers never push values out of the cache.
     pub size: usize,
     /// The value's bytes, and later a server-sent event whose data is the JSON line.
@@ -54,13 +57,18 @@ impl Decision {
 }
 
 impl Event {
-    pub fn of(value: &Value<'_>) -> Event {
+    /// Takes the next value of a learner.
+    pub fn receive(learner: &mut Learner, patience: Duration) -> Result<Event, Error> {
+        learner.receive_with_checksum(patience).map(|(value, checksum)| Event::of(&value, checksum))
+    }
+
+    pub fn of(value: &Value<'_>, checksum: Option<u64>) -> Event {
         let command = hidden_command(value).map_or(0, |command| match Codec::of(command) {
             Codec::Json => str::from_utf8(command).map_or(0, |_| json_length(command)),
             _ => BINARY_GROWTH * command.len(),
         });
         let size = size_of::<Event>() + FRAME + json_length(value.bytes) + command;
-        Event { decision: Decision::of(value), size, content: value.bytes.into(), line_start: 0 }
+        Event { decision: Decision::of(value), checksum, size, content: value.bytes.into(), line_start: 0 }
     }
 
     pub fn text(&mut self, format: Format) -> &[u8] {
@@ -131,13 +139,10 @@ mod tests {
         let bytes = [&b"\xffpaxos\n"[..], &[0; 17], br#"{"buy":1}"#].concat();
         // A copy under another sequence number is no envelope.
         for (sequence, command) in [(0, Some(r#"{"buy":1}"#)), (1, None)] {
-            let mut event = Event::of(&Value {
-                position: Position::START,
-                client: 1,
-                session: 0,
-                sequence,
-                bytes: &bytes,
-            });
+            let mut event = Event::of(
+                &Value { position: Position::START, client: 1, session: 0, sequence, bytes: &bytes },
+                None,
+            );
             let line: serde_json::Value = serde_json::from_slice(event.text(Format::Lines)).unwrap();
             assert_eq!((line["command"].as_str(), &line["bytes"]), (command, &hex::encode(&bytes).into()));
         }
@@ -147,7 +152,7 @@ mod tests {
     fn a_binary_command_is_shown_as_json() {
         let bytes = b"\xc1M\x81\xa3put\xc4\x02\x01\xff";
         let mut event =
-            Event::of(&Value { position: Position::START, client: 1, session: 0, sequence: 0, bytes });
+            Event::of(&Value { position: Position::START, client: 1, session: 0, sequence: 0, bytes }, None);
         let line: serde_json::Value = serde_json::from_slice(event.text(Format::Lines)).unwrap();
         assert_eq!(line["command"], r#"{"put":[1,255]}"#);
     }
@@ -156,13 +161,16 @@ mod tests {
     fn a_line_has_one_line_break_and_fits_the_size_that_was_reserved() {
         for piece in ["a", "\"", "\0", "Å", "\u{85}", "\u{2028}", "\\\u{2029}"] {
             let text = piece.repeat(1000);
-            let mut event = Event::of(&Value {
-                position: Position::START,
-                client: 1,
-                session: 1,
-                sequence: 0,
-                bytes: text.as_bytes(),
-            });
+            let mut event = Event::of(
+                &Value {
+                    position: Position::START,
+                    client: 1,
+                    session: 1,
+                    sequence: 0,
+                    bytes: text.as_bytes(),
+                },
+                None,
+            );
             let line = String::from_utf8(event.text(Format::Lines).into()).unwrap();
             assert_eq!(line.matches(['\n', '\u{85}', '\u{2028}', '\u{2029}']).count(), 1);
             assert_eq!(serde_json::from_str::<serde_json::Value>(&line).unwrap()["value"], text);

@@ -2,15 +2,19 @@
 //!
 //! It never waits for a reader. In the gateway of a node it is a role of that node.
 
+mod end_requests;
+
 use crate::backlog::BacklogGauge;
 use crate::event::{Decision, Event, Origin};
 use crate::life_cycle::{Component, LifeCycle, ServingPhase};
 use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
-use crate::recent::RecentValues;
+use crate::recent::{Boundary, RecentValues};
 use crate::{Problem, backfill, lock};
+use end_requests::EndRequests;
 use paxos_broadcast::ProgramMask;
 use paxos_broadcast::program_log as log;
 use paxos_broadcast::{Config, Error, Learner, LearnerOptions, Position, SharedNode};
+use paxos_core::protocol::safety::value_list::HEAD;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -35,6 +39,7 @@ pub struct Feed {
     pub awaited: Mutex<BTreeMap<Origin, mpsc::UnboundedSender<Decision>>>,
     /// Each request has at most one question here.
     questions: Mutex<Vec<(u16, oneshot::Sender<ClientRecord>)>>,
+    pub ends: EndRequests,
     /// One permit for each further learner that requests may open.
     pub learners: Arc<Semaphore>,
     /// One permit for each client that may be joining the cluster.
@@ -68,6 +73,7 @@ impl Feed {
             changes: watch::Sender::new(()),
             awaited: Mutex::default(),
             questions: Mutex::default(),
+            ends: EndRequests::new(),
             learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
             joins: Semaphore::new(JOINS),
             must_stop: AtomicBool::new(false),
@@ -102,14 +108,13 @@ impl Feed {
     /// Follows the order until the gateway stops. A learner that ends, as after a restore, is replaced.
     pub fn run(&self, node: Option<&SharedNode>) {
         let (mut reported, mut started) = (None, Instant::now());
+        let (first_config, mut is_set_back) = (self.config(), false);
         while !self.must_stop.load(Ordering::Relaxed) {
-            let outcome = Learner::find_end(&self.config(), 10 * TICK).and_then(|end| {
-                let learner = match node {
-                    Some(node) => node.learner(&self.config(), end)?,
-                    None => open_learner(&self.config(), Some(end))?,
-                };
-                let served = self.serve(learner, end);
-                started = Instant::now();
+            // Disks that went back may have undone the changes of members that the gateway has followed.
+            let config = if mem::take(&mut is_set_back) { first_config.clone() } else { self.config() };
+            let outcome = self.catch_up(&config, node).and_then(|(mut learner, end)| {
+                let served = self.serve(&mut learner, end, node);
+                (started, is_set_back) = (Instant::now(), learner.is_set_back());
                 served
             });
             let Err(error) = outcome else { continue };
@@ -122,19 +127,33 @@ impl Feed {
                 }
                 reported = Some(error);
                 thread::sleep(TICK);
+            } else {
+                thread::sleep(TICK / 20); // The node may not run yet.
             }
         }
     }
 
+    /// Starts a learner, and returns it with the end of the order once it has come that far.
+    fn catch_up(&self, config: &Config, node: Option<&SharedNode>) -> Result<(Learner, Position), Error> {
+        let mut learner = match node {
+            Some(node) => node.learner(config)?,
+            None => open_learner(config, Some(HEAD))?,
+        };
+        let end = learner.begin_at_end(10 * TICK, &|| !self.must_stop.load(Ordering::Relaxed))?;
+        *lock(&self.config) = learner.config();
+        Ok((learner, end))
+    }
+
     /// Follows the order from `end` on, while another thread fetches the values before it.
-    fn serve(&self, learner: Learner, end: Position) -> Result<(), Error> {
-        self.restart(Some(end));
+    fn serve(&self, learner: &mut Learner, end: Position, node: Option<&SharedNode>) -> Result<(), Error> {
+        self.restart(Some(Boundary { position: end, checksum: learner.batch_checksum(end) }));
+        self.ends.attach(learner);
         thread::scope(|scope| {
             let thread = thread::Builder::new().name("paxos backfill".into());
             let mask = ProgramMask::for_new_thread();
             let fill = move || {
                 mask.adopt();
-                backfill::run(self, end)
+                backfill::run(self, end, node)
             };
             let outcome = match thread.spawn_scoped(scope, fill) {
                 Ok(_) => self.follow(learner, end.log_id),
@@ -147,28 +166,32 @@ impl Feed {
     }
 
     /// Also ends when the learner is so far behind that a new one should skip to the end of the log.
-    fn follow(&self, mut learner: Learner, mut log_id: u32) -> Result<(), Error> {
+    fn follow(&self, learner: &mut Learner, mut log_id: u32) -> Result<(), Error> {
         self.life.set(Component::Learner, ServingPhase::Ready);
         let mut events = Vec::with_capacity(GROUP);
         let (mut contact, mut backlog) = (ContactWatch::default(), BacklogGauge::default());
         let (mut probed, mut measured) = (Instant::now(), Instant::now());
+        let mut is_due = true;
         while !self.must_stop.load(Ordering::Relaxed) {
             if self.must_reload.swap(false, Ordering::Relaxed)
                 && let Err(error) = learner.reload_keys()
             {
                 log::warn!(target: "paxos", "the gateway keeps using the previous keys: {error}");
             }
-            receive_group(&mut learner, &mut events)?;
+            learner.take_turn(if is_due { Duration::ZERO } else { TICK })?;
+            while events.len() < GROUP && learner.has_values() {
+                events.push(Event::receive(learner, Duration::ZERO)?);
+            }
             let (now, last_log) =
                 (Instant::now(), events.last().map_or(log_id, |last| last.decision.position.log_id));
             if mem::replace(&mut log_id, last_log) != last_log || now >= probed + PROBE_PERIOD {
                 let config = learner.config();
-                contact.probe(&mut learner, &config);
+                contact.probe(learner, &config);
                 (*lock(&self.config), probed) = (config, now);
             }
             backlog.values += events.len() as u64;
             self.publish(&mut events);
-            self.answer(&mut learner);
+            is_due = self.answer(learner);
             if now >= measured + TICK {
                 backlog.measure(learner.undelivered(), now - mem::replace(&mut measured, now));
                 // A skip would lose the positions of the posts in flight, so new ones wait until none is left.
@@ -197,19 +220,21 @@ impl Feed {
         self.changes.send_replace(());
     }
 
-    fn answer(&self, learner: &mut Learner) {
+    /// Returns whether the learner's next turn is due at once.
+    fn answer(&self, learner: &mut Learner) -> bool {
         if learner.has_values() {
-            return; // The answers would count values that are not published yet.
+            return true; // The answers would count values that are not published yet.
         }
         for (client, asker) in lock(&self.questions).drain(..) {
             if let Some((latest_session, values)) = learner.client_progress(client) {
                 let _ = asker.send(ClientRecord { latest_session, values }); // it may be gone
             }
         }
+        self.ends.serve(learner, || lock(&self.recent).before_last(0))
     }
 
     /// The new learner may skip values, so their submitters learn that the outcome is unknown.
-    fn restart(&self, begin: Option<Position>) {
+    fn restart(&self, begin: Option<Boundary>) {
         lock(&self.recent).restart(begin);
         lock(&self.awaited).clear();
         self.changes.send_replace(());
@@ -230,15 +255,4 @@ impl ContactWatch {
 pub fn open_learner(config: &Config, from: Option<Position>) -> Result<Learner, Error> {
     let options = LearnerOptions::new().passive(true);
     Learner::open_with(config, from.map_or(options.oldest(), |from| options.from(from)))
-}
-
-fn receive_group(learner: &mut Learner, events: &mut Vec<Event>) -> Result<(), Error> {
-    while events.is_empty() || events.len() < GROUP && learner.has_values() {
-        match learner.receive(TICK) {
-            Ok(value) => events.push(Event::of(&value)),
-            Err(Error::TimedOut) => break,
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(())
 }

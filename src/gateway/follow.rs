@@ -4,13 +4,13 @@ use crate::access::ReadPermit;
 use crate::event::Format;
 use crate::feed::Feed;
 use crate::follow_request::{
-    FollowRequest, ReaderStart, bookmark, is_strict, negotiate_format, position_after,
+    FollowRequest, ReaderStart, bookmark, is_strict, negotiate_format, parse_checksum, position_after,
 };
 use crate::history::{self, Piece, broken_value};
 use crate::life_cycle::LifeCycle;
 use crate::limits::{KEEP_ALIVE, READER_TURNS, TIMEOUT};
 use crate::recent::{Cursor, Place};
-use crate::search::find_end;
+use crate::search::{await_end, find_end};
 use crate::server::{ReaderFlag, connections_max};
 use crate::{Problem, lock};
 use axum::Extension;
@@ -116,8 +116,14 @@ pub async fn follow(
     if request.prefix.is_some() {
         return Err(Problem::malformed("values have no keys, so only /v1/events takes a `prefix`"));
     }
+    let (wants_checksums, checksum) = parse_checksum(&headers)?;
+    let mut cursor = Cursor::new(None, request.limit, negotiate_format(&headers));
+    cursor.gets_checksums = wants_checksums && cursor.format == Format::Lines;
+    if let ReaderStart::At(from) = request.start {
+        cursor.seen = from.index.checked_sub(1).map(|index| Position { index, ..from }).zip(checksum);
+    }
     let life = readers.feed.life.clone();
-    let open = Box::pin(Reader::open(readers, flag, negotiate_format(&headers), request));
+    let open = Box::pin(Reader::open(readers, flag, cursor, request));
     respond(life, permit, &headers, open).await
 }
 
@@ -164,14 +170,18 @@ fn problem_event(problem: &Problem) -> String {
     format!("event: problem\ndata: {}\n\n", problem.to_json())
 }
 
-/// Turns the start and the end of a request into positions.
-async fn locate(feed: &Arc<Feed>, request: &FollowRequest, format: Format) -> Result<Cursor, Problem> {
+/// Turns the start and the end of a request into the positions of its cursor.
+async fn locate(feed: &Arc<Feed>, request: &FollowRequest, mut cursor: Cursor) -> Result<Cursor, Problem> {
     let until = if request.ends_at_present { Some(find_end(feed).await?) } else { None };
-    let from = match request.start {
+    cursor.from = match request.start {
         ReaderStart::At(position) => Some(position),
         ReaderStart::Oldest => None,
         ReaderStart::Last(count) => {
-            let end = Cursor::new(until, 0, format);
+            // With `last=0` a wait could only lose a value that the reader posts right after its request.
+            if until.is_none() && count > 0 {
+                await_end(feed).await;
+            }
+            let end = Cursor::new(until, 0, cursor.format);
             if !feed
                 .wait_for(TIMEOUT, |recent| recent.has_last(count) && recent.find(&end) != Place::Ahead)
                 .await
@@ -179,14 +189,12 @@ async fn locate(feed: &Arc<Feed>, request: &FollowRequest, format: Format) -> Re
                 return Err(Problem::unavailable("the gateway is still fetching the newest values"));
             }
             let recent = lock(&feed.recent);
-            let from = recent.before_last(count).ok_or(paxos_broadcast::Error::TimedOut)?;
-            let mut cursor = Cursor::new(Some(from), request.limit, format);
+            cursor.from = Some(recent.before_last(count).ok_or(paxos_broadcast::Error::TimedOut)?);
             // Further values may have come since the end was found, and they count among the last ones.
             cursor.until = until.and(recent.before_last(0));
             return Ok(cursor);
         }
     };
-    let mut cursor = Cursor::new(from, request.limit, format);
     cursor.until = until;
     // The readers that return after a restart would use up the learners, although their values are coming.
     // A crowd waits for as long as that takes, because its learners would also starve the backfill.
@@ -203,17 +211,17 @@ impl Reader {
     async fn open(
         readers: Arc<Readers>,
         flag: ReaderFlag,
-        format: Format,
+        cursor: Cursor,
         request: FollowRequest,
     ) -> Result<Opening<Reader>, Problem> {
         let place = readers.places.take(flag)?;
         let feed = &readers.feed;
         feed.life.admit().await?;
-        let cursor = locate(feed, &request, format).await?;
+        let cursor = locate(feed, &request, cursor).await?;
         let (start, changes) = (cursor.from, feed.changes.subscribe());
         let mut reader =
             Reader { readers, cursor, is_confirmed: false, changes, history: None, _place: place };
-        let mut first = match (format, request.start, start.and_then(bookmark)) {
+        let mut first = match (cursor.format, request.start, start.and_then(bookmark)) {
             (Format::Lines, ..) => Vec::new(),
             // Without an id, a reconnect before the first value would count from the end again.
             (_, ReaderStart::Last(_), Some(id)) => format!("{RETRY}id: {id}\n\n").into(),
@@ -240,7 +248,7 @@ impl Reader {
             self.readers.places.wait_for_turn().await;
             self.changes.mark_unchanged();
             let feed = &self.readers.feed;
-            {
+            let is_disputed = {
                 let mut recent = lock(&feed.recent);
                 match recent.find(&self.cursor) {
                     Place::At(number) => {
@@ -248,10 +256,13 @@ impl Reader {
                         return recent.read(number, &mut self.cursor).ok_or_else(broken_value);
                     }
                     Place::Ahead => return Ok(Vec::new()),
-                    Place::Elsewhere => {}
+                    place => place == Place::Disputed,
                 }
-            }
+            };
             feed.life.admit().await?;
+            if is_disputed {
+                return Err(history::settle_dispute(feed, self.cursor).await);
+            }
             self.history = Some(history::start(feed, self.cursor).await?);
         }
         let Some(piece) = self.history.as_mut().expect("it was just started").recv().await else {

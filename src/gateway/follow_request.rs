@@ -99,6 +99,18 @@ pub fn is_strict(headers: &HeaderMap) -> bool {
     header_items(headers, "prefer").any(|item| item == "handling=strict")
 }
 
+/// The header `Paxos-Checksum`: whether the reader wants checksums, and that of its last batch if it has one.
+pub fn parse_checksum(headers: &HeaderMap) -> Result<(bool, Option<u64>), Problem> {
+    match header_items(headers, "paxos-checksum").next().as_deref() {
+        None => Ok((false, None)),
+        Some("none") => Ok((true, None)),
+        Some(text) => match u64::from_str_radix(text, 16) {
+            Ok(checksum) if text.len() == 16 => Ok((true, Some(checksum))),
+            _ => Err(Problem::malformed("Paxos-Checksum is `none`, or the 16 digits of a line's `checksum`")),
+        },
+    }
+}
+
 /// What a reader sends as `after` to begin at this position. The start of a later log has no bookmark.
 pub fn bookmark(from: Position) -> Option<String> {
     match from.index.checked_sub(1) {

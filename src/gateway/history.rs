@@ -44,6 +44,7 @@ struct HistoryTurn {
 impl HistoryTurn {
     fn run(&mut self) -> Result<(), Problem> {
         let mut learner = open_learner(&self.feed.config(), self.cursor.from)?;
+        learner.continue_after(self.cursor.seen);
         if self.cursor.from == Some(Position::START) {
             learner.demand_whole_order();
         }
@@ -51,7 +52,7 @@ impl HistoryTurn {
         while !self.cursor.is_done() {
             let timeout = if self.chunk.is_empty() { TICK / 5 } else { Duration::ZERO };
             let mut has_sent = false;
-            match learner.receive(timeout).map(|value| Event::of(&value)) {
+            match Event::receive(&mut learner, timeout) {
                 Ok(mut event) => {
                     while !self.cursor.take(&mut event, &mut self.chunk).ok_or_else(broken_value)? {
                         if !self.flush() {
@@ -115,6 +116,17 @@ impl HistoryTurn {
         }
         !self.has_stalled
     }
+}
+
+/// Why a reader gets no values although the gateway has those after its position. The gateway may be the
+/// one that has missed a change of history, so the verdict is that of a new learner.
+pub async fn settle_dispute(feed: &Arc<Feed>, cursor: Cursor) -> Problem {
+    let verdict = async { start(feed, cursor).await?.recv().await.transpose() };
+    verdict.await.err().unwrap_or_else(|| {
+        Problem::unavailable(
+            "this gateway has other values than the reader has seen; try again, or another one",
+        )
+    })
 }
 
 pub fn broken_value() -> Problem {

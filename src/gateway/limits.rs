@@ -60,6 +60,9 @@ pub const BACKLOG_TIME: Duration = Duration::from_secs(2);
 /// How long a starting gateway tries to fill its recent values.
 pub const BACKFILL: Duration = Duration::from_secs(30);
 
+/// How long a request waits for the voters to tell the end of the log, before a learner looks for it too.
+pub const END_ROUND: Duration = Duration::from_secs(1);
+
 /// How long requests wait for a gateway that has not found the cluster yet.
 pub const START: Duration = Duration::from_secs(5);
 /// How often the gateway checks that it has a leader.

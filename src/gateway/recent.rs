@@ -19,6 +19,10 @@ pub struct Cursor {
     /// It wants no value from this position on.
     pub until: Option<Position>,
     pub format: Format,
+    /// The position of its last value, and the checksum of that batch.
+    pub seen: Option<(Position, u64)>,
+    /// The first line of each batch tells the checksum.
+    pub gets_checksums: bool,
     /// The value that it has received in part, and how many bytes of its text.
     partial: Option<(Position, usize)>,
     /// Which of the recent values is next. This carries a reader across a migration, after which
@@ -35,6 +39,16 @@ pub enum Place {
     At(u64),
     /// The gateway has not come that far yet.
     Ahead,
+    /// The reader has seen another batch there. Only a learner can tell which of the two the log has.
+    Disputed,
+}
+
+/// A place between two values.
+#[derive(Clone, Copy)]
+pub struct Boundary {
+    pub position: Position,
+    /// That of the batch with the value before it, if it is known.
+    pub checksum: Option<u64>,
 }
 
 #[derive(Default)]
@@ -43,7 +57,7 @@ pub struct RecentValues {
     /// The number of the first of them. Numbers never repeat.
     first: u64,
     /// Every value from this position on is here. `None` while no learner follows the order.
-    begin: Option<Position>,
+    begin: Option<Boundary>,
     bytes: usize,
     /// Older values are still being fetched.
     pub is_filling: bool,
@@ -51,14 +65,34 @@ pub struct RecentValues {
 
 impl Cursor {
     pub fn new(from: Option<Position>, left: u64, format: Format) -> Cursor {
-        Cursor { from, left, until: None, format, partial: None, number: None }
+        Cursor {
+            from,
+            left,
+            until: None,
+            format,
+            seen: None,
+            gets_checksums: false,
+            partial: None,
+            number: None,
+        }
     }
 
     /// Appends as much of the next value as the chunk holds, and returns whether that was all of it.
     /// `None`: the reader has a part of another value, so its response cannot continue.
     pub fn take(&mut self, event: &mut Event, chunk: &mut Vec<u8>) -> Option<bool> {
-        let (next, text) = (event.decision.position, event.text(self.format));
-        let (position, sent) = self.partial.unwrap_or((next, 0));
+        let (next, checksum) = (event.decision.position, event.checksum);
+        let (position, mut sent) = self.partial.unwrap_or((next, 0));
+        if self.gets_checksums
+            && let Some(checksum) = checksum.filter(|_| sent == 0 && !self.has_seen_batch_of(next))
+        {
+            let opening = format!("{{\"checksum\":\"{checksum:016x}\",");
+            if chunk.len() + opening.len() > CHUNK {
+                return Some(false);
+            }
+            chunk.extend_from_slice(opening.as_bytes());
+            sent = "{".len();
+        }
+        let text = event.text(self.format);
         let rest = text.get(sent..).filter(|_| position == next)?;
         let length = rest.len().min(CHUNK - chunk.len());
         chunk.extend_from_slice(&rest[..length]);
@@ -66,8 +100,25 @@ impl Cursor {
         self.partial = (!is_whole && sent + length > 0).then_some((position, sent + length));
         self.from = Some(if is_whole { position.next() } else { position });
         self.left -= u64::from(is_whole);
+        if is_whole {
+            self.seen = checksum.map(|checksum| (position, checksum));
+        }
         self.number = None;
         Some(is_whole)
+    }
+
+    fn has_seen_batch_of(&self, position: Position) -> bool {
+        self.seen
+            .is_some_and(|(seen, _)| (seen.log_id, seen.instance) == (position.log_id, position.instance))
+    }
+
+    /// Whether the reader's last value cannot be the one before this boundary, at which it would resume.
+    fn contradicts(&self, boundary: Boundary) -> bool {
+        let Some((_, seen)) = self.seen.filter(|(last, _)| Some(last.next()) == self.from) else {
+            return false;
+        };
+        !self.has_seen_batch_of(boundary.position)
+            || boundary.checksum.is_some_and(|checksum| checksum != seen)
     }
 
     pub fn is_done(&self) -> bool {
@@ -84,9 +135,15 @@ impl Cursor {
     }
 }
 
+impl Boundary {
+    fn after(event: &Event) -> Boundary {
+        Boundary { position: event.decision.position.next(), checksum: event.checksum }
+    }
+}
+
 impl RecentValues {
     /// Forgets everything. A new learner continues at `begin`, if there is one.
-    pub fn restart(&mut self, begin: Option<Position>) {
+    pub fn restart(&mut self, begin: Option<Boundary>) {
         let (first, is_filling) = (self.next_number() + GAP, begin.is_some());
         *self = RecentValues { first, begin, is_filling, ..RecentValues::default() };
     }
@@ -99,10 +156,11 @@ impl RecentValues {
 
     /// Adds all values of an older stretch of the order, if that still adjoins those that are here.
     pub fn prepend(&mut self, stretch: Range<Position>, events: VecDeque<Event>) {
-        if self.begin != Some(stretch.end) {
+        if !self.begins_at(stretch.end) || stretch.start == stretch.end {
             return;
         }
-        (self.first, self.begin) = (self.first - events.len() as u64, Some(stretch.start));
+        self.first -= events.len() as u64;
+        self.begin = Some(Boundary { position: stretch.start, checksum: None });
         for event in events.into_iter().rev() {
             self.bytes += event.size;
             self.events.push_front(event);
@@ -112,7 +170,7 @@ impl RecentValues {
 
     /// The bytes that are free for older values, if the values here begin at this position.
     pub fn room_before(&self, position: Position) -> Option<usize> {
-        (self.begin == Some(position)).then(|| RECENT - self.bytes)
+        self.begins_at(position).then(|| RECENT - self.bytes)
     }
 
     /// Whether the newest `count` values are here, or as many of them as will be.
@@ -122,7 +180,7 @@ impl RecentValues {
 
     /// The position from which the newest `count` values follow, or as many of them as are here.
     pub fn before_last(&self, count: usize) -> Option<Position> {
-        self.before(self.events.len().saturating_sub(count))
+        self.before(self.events.len().saturating_sub(count)).map(|boundary| boundary.position)
     }
 
     /// The values that these sequence numbers of a client have, as far as they are here.
@@ -141,8 +199,21 @@ impl RecentValues {
         if let Some(number) = cursor.number.filter(|number| *number >= self.first) {
             return Place::At(number);
         }
-        let (Some(from), Some(end)) = (cursor.from, self.before_last(0)) else { return Place::Elsewhere };
-        if Some(from) == self.begin {
+        match self.find_position(cursor.from) {
+            Place::At(number)
+                if self
+                    .before((number - self.first) as usize)
+                    .is_some_and(|before| cursor.contradicts(before)) =>
+            {
+                Place::Disputed
+            }
+            place => place,
+        }
+    }
+
+    fn find_position(&self, from: Option<Position>) -> Place {
+        let (Some(from), Some(end)) = (from, self.before_last(0)) else { return Place::Elsewhere };
+        if self.begins_at(from) {
             return Place::At(self.first);
         }
         if from.log_id != end.log_id {
@@ -156,7 +227,7 @@ impl RecentValues {
         let index = self.events.partition_point(|event| {
             event.decision.position.log_id != from.log_id || event.decision.position < from
         });
-        match self.before(index) {
+        match self.before(index).map(|boundary| boundary.position) {
             Some(before) if before.log_id == from.log_id && before <= from => {
                 Place::At(self.first + index as u64)
             }
@@ -182,12 +253,16 @@ impl RecentValues {
             && let Some(oldest) = self.events.pop_front()
         {
             self.bytes -= oldest.size;
-            (self.first, self.begin) = (self.first + 1, Some(oldest.decision.position.next()));
+            (self.first, self.begin) = (self.first + 1, Some(Boundary::after(&oldest)));
         }
     }
 
-    fn before(&self, index: usize) -> Option<Position> {
-        index.checked_sub(1).map_or(self.begin, |last| Some(self.events[last].decision.position.next()))
+    fn before(&self, index: usize) -> Option<Boundary> {
+        index.checked_sub(1).map_or(self.begin, |last| Some(Boundary::after(&self.events[last])))
+    }
+
+    fn begins_at(&self, position: Position) -> bool {
+        self.begin.is_some_and(|begin| begin.position == position)
     }
 
     fn next_number(&self) -> u64 {
@@ -205,18 +280,21 @@ mod tests {
     }
 
     fn event(position: Position, length: usize) -> Event {
-        Event::of(&Value {
-            position,
-            client: 1,
-            session: 1,
-            sequence: position.instance,
-            bytes: &vec![b'v'; length],
-        })
+        Event::of(
+            &Value {
+                position,
+                client: 1,
+                session: 1,
+                sequence: position.instance,
+                bytes: &vec![b'v'; length],
+            },
+            Some(100 + position.instance),
+        )
     }
 
     fn holding(begin: Position, positions: &[Position], length: usize) -> RecentValues {
         let mut recent = RecentValues::default();
-        recent.restart(Some(begin));
+        recent.restart(Some(Boundary { position: begin, checksum: None }));
         positions.iter().for_each(|position| recent.push(event(*position, length)));
         recent
     }
@@ -266,6 +344,51 @@ mod tests {
     }
 
     #[test]
+    fn a_reader_that_has_seen_another_batch_is_disputed() {
+        let recent = holding(at(7, 10).next(), &[at(7, 12), at(7, 14)], 1);
+        let place = |instance, checksum: Option<u64>| {
+            let mut cursor = Cursor::new(Some(at(7, instance).next()), 1, Format::Lines);
+            cursor.seen = checksum.map(|checksum| (at(7, instance), checksum));
+            recent.find(&cursor)
+        };
+        assert_eq!([place(12, Some(112)), place(12, None)], [Place::At(GAP + 1); 2]);
+        assert_eq!([place(12, Some(9)), place(13, Some(113))], [Place::Disputed; 2]);
+        assert_eq!(place(10, Some(9)), Place::At(GAP), "a batch that the gateway lacks refuses nobody");
+    }
+
+    #[test]
+    fn a_running_reader_is_disputed_if_a_new_learner_finds_another_history() {
+        let mut recent = holding(Position::START, &[at(7, 1)], 1);
+        let mut cursor = Cursor::new(Some(Position::START), u64::MAX, Format::Events);
+        recent.read(GAP, &mut cursor).unwrap();
+        for (checksum, is_disputed) in [(101, false), (9, true)] {
+            recent.restart(Some(Boundary { position: at(7, 1).next(), checksum: Some(checksum) }));
+            assert_eq!(recent.find(&cursor) == Place::Disputed, is_disputed);
+        }
+    }
+
+    #[test]
+    fn the_first_line_of_each_batch_has_its_checksum_wherever_a_chunk_ends() {
+        for length in CHUNK / 2 - 160..CHUNK / 2 - 80 {
+            let mut recent = holding(Position::START, &[at(7, 1), at(7, 1).next(), at(7, 2)], length);
+            let (mut cursor, mut text) = (Cursor::new(Some(Position::START), 3, Format::Lines), Vec::new());
+            cursor.gets_checksums = true;
+            while let (1.., Place::At(number)) = (cursor.left, recent.find(&cursor)) {
+                let chunk = recent.read(number, &mut cursor).unwrap();
+                assert!((1..=CHUNK).contains(&chunk.len()));
+                text.extend(chunk);
+            }
+            let lines = serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>();
+            let checksums =
+                Vec::from_iter(lines.map(|line| line.unwrap()["checksum"].as_str().map(String::from)));
+            assert_eq!(
+                checksums,
+                [Some(101), None, Some(102)].map(|sum| sum.map(|sum| format!("{sum:016x}")))
+            );
+        }
+    }
+
+    #[test]
     fn long_values_come_in_chunks_that_add_up_to_their_lines() {
         let positions = [at(7, 1), at(7, 2), at(7, 3)];
         let mut recent = holding(Position::START, &positions, 3 * CHUNK);
@@ -294,7 +417,7 @@ mod tests {
         recent.read(GAP, &mut cursor).unwrap();
         assert_eq!(recent.find(&cursor), Place::At(GAP + 1));
         let mut other = holding(Position::START, &[at(7, 1)], 1);
-        other.restart(Some(at(7, 5)));
+        other.restart(Some(Boundary { position: at(7, 5), checksum: None }));
         assert_eq!(other.find(&cursor), Place::Elsewhere);
         (2..40).for_each(|instance| recent.push(event(at(7, instance), 1 << 20)));
         assert!(recent.bytes <= RECENT);

@@ -104,6 +104,8 @@ pub struct RoleState {
     pub consumes_at: Option<Nanos>,
     /// A learner that saves on demand: how far it had delivered at its last save.
     pub saved_until: u64,
+    /// The learner of a gateway: its latest question for the end of the log.
+    pub end_request: EndRequest,
     /// It has taken a turn that the checker has not seen yet.
     pub is_unchecked: bool,
     /// An acceptor has become a member in that turn, or has batches in its open frame.
@@ -150,6 +152,16 @@ pub struct LearnerView {
     /// It reports saved positions as a replica does.
     pub saves: bool,
     pub is_passive: bool,
+}
+
+/// A gateway's request for the end of the log.
+#[derive(Clone, Copy, Default)]
+pub struct EndRequest {
+    /// How many requests there were, including this one.
+    pub count: u64,
+    pub began: Nanos,
+    /// While it waits: the bytes of output that were chosen when it began.
+    pub chosen: Option<usize>,
 }
 
 /// One socket's receive buffer.
@@ -307,6 +319,7 @@ impl RoleState {
             prints: false,
             consumes_at: None,
             saved_until: 0,
+            end_request: EndRequest::default(),
             is_unchecked: false,
             admitted: None,
             has_accepted: false,

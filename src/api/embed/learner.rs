@@ -11,15 +11,13 @@ pub(super) use subscription::Subscription;
 
 use super::fork::ProcessBound;
 use super::{Config, Error, Failure, Value};
-use paxos_core::protocol::learner::Lack;
-use paxos_core::protocol::safety::succession::LogPhase;
 use paxos_core::protocol::safety::value_list::{HEAD, Position};
 use readiness::Readiness;
 use std::fmt;
 use std::future;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::task::Poll;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Gets all values in their order.
 ///
@@ -59,23 +57,8 @@ impl Learner {
     /// # Errors
     /// [`Error::TimedOut`] when the cluster makes no progress for `timeout`. Otherwise as [`Learner::open`].
     pub fn find_end(config: &Config, timeout: Duration) -> Result<Position, Error> {
-        let mut learner = Learner::open_with(config, LearnerOptions::new().from(HEAD).passive(true))?;
-        let subscription = learner.subscription.get_mut().map_err(Failure::into_error)?;
-        let mut progress = (0, Instant::now());
-        while let Some(left) = timeout.checked_sub(progress.1.elapsed()) {
-            subscription.turn(Some(left))?;
-            subscription.failure().map_or(Ok(()), |failure| Err(failure.into_error()))?;
-            let role = subscription.role();
-            if role.lacks() == Lack::Nothing && !matches!(role.phase(), LogPhase::Ended { .. }) {
-                let end = role.sessions().order_end(role.log_id());
-                // An empty log may still come to continue another one.
-                return Ok(if (end.instance, end.index) == (0, 0) { Position::START } else { end });
-            }
-            if role.delivered_until() != progress.0 {
-                progress = (role.delivered_until(), Instant::now());
-            }
-        }
-        Err(Error::TimedOut)
+        Learner::open_with(config, LearnerOptions::new().from(HEAD).passive(true))?
+            .begin_at_end(timeout, &|| true)
     }
 
     /// Starts a learner that may be passive, or take a free id.
@@ -91,6 +74,11 @@ impl Learner {
 
     pub(super) fn of(subscription: Subscription) -> Learner {
         Learner { readiness: ProcessBound::new(None), subscription: ProcessBound::new(subscription) }
+    }
+
+    /// `None` in a forked process.
+    pub(super) fn subscription(&mut self) -> Option<&mut Subscription> {
+        self.subscription.get_mut().ok()
     }
 
     /// Returns the next value. Waits for it if there is none yet.

@@ -19,6 +19,7 @@ mod source;
 mod stream;
 
 use super::flow::{cost, share};
+use super::outbox::LocalLog;
 use super::random::Random;
 use super::sending::rto::PROBE_PACKETS;
 use super::{Nanos, Notice, Outbox, Setup, To};
@@ -162,6 +163,18 @@ impl CatchUpTimer {
         self.request_size.grace
     }
 
+    /// The process needs no instance below this one, because it will go on from a checkpoint there.
+    #[inline]
+    pub fn skip_to(&mut self, instance: u64) {
+        self.source.skips_to = instance;
+    }
+
+    /// Prefers this log of a node on the same host to the network.
+    pub fn use_neighbour(&mut self, log: LocalLog) {
+        // That time is one of the node's clock.
+        self.source.neighbour = Some(LocalLog { narrow_until: 0, ..log });
+    }
+
     /// Somebody else is asked from now on, so the silence of the others before says nothing.
     pub fn begin_anew(&mut self) {
         (self.waiting, self.stream) = (None, None);
@@ -273,6 +286,7 @@ impl CatchUpTimer {
             && out.guest().is_crowded != Some(true)
             && self.probed.is_none()
             && !has_local_source
+            && self.local_until.is_none()
     }
 
     fn stream_request(
@@ -465,7 +479,7 @@ impl CatchUpTimer {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::protocol::outbox::{GuestState, LocalLog};
+    use crate::protocol::outbox::GuestState;
     use wire::{Layout, ProcessId, Role};
 
     fn outbox() -> Outbox {
@@ -512,6 +526,31 @@ mod tests {
         };
         assert_eq!(first_source(50 * MS), Some(To::Peer(address)));
         assert_eq!(first_source(Nanos::MAX), Some(To::Group(Role::Proposer)));
+    }
+
+    #[test]
+    fn a_log_on_the_same_host_is_asked_only_if_it_has_what_the_process_needs() {
+        let (address, leader) = (([127, 0, 0, 1], 1).into(), To::Group(Role::Proposer));
+        for (is_in_node, frontier, skips_to, source) in [
+            (true, 5, 0, To::Peer(address)),
+            (true, 5, 16_384, leader),
+            (false, 5, 0, To::Peer(address)),
+            (false, 50, 0, leader),
+        ] {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            let (log_id, kept_from, complete_until) = (out.log_id(), 0, 50);
+            let log =
+                LocalLog { address, log_id, kept_from, complete_until, narrow_until: 0, is_confirmed: true };
+            match is_in_node {
+                true => out.host_mut().local_log = Some(log),
+                false => catch_up.use_neighbour(log),
+            }
+            catch_up.skip_to(skips_to);
+            let gap = Range::new(frontier, 20_000);
+            let asked =
+                (0..9).find_map(|ms| catch_up.turn_in_node(ms * MS, 0, gap, &|_| Missing::new(), &mut out));
+            assert_eq!(asked.map(|(_, to)| to), Some(source), "{is_in_node} {frontier} {skips_to}");
+        }
     }
 
     #[test]

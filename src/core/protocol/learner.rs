@@ -5,6 +5,7 @@
 
 mod attending;
 mod earlier_run;
+mod former_epoch;
 mod log_end;
 mod members;
 mod read_rounds;
@@ -16,7 +17,7 @@ use super::attendance::Attendance;
 use super::catch_up::CatchUpTimer;
 use super::flow::ReadReporter;
 use super::notice::{Notice, Stop};
-use super::outbox::{Outbox, To};
+use super::outbox::{LocalLog, Outbox, To};
 use super::requests::Requests;
 use super::safety::deliver::ValueFormat;
 use super::safety::identity::IdentityCheck;
@@ -34,6 +35,7 @@ use super::{Nanos, Process, Setup};
 use crate::limits::MS;
 use alloc::boxed::Box;
 use core::net::SocketAddr;
+use former_epoch::FormerEpoch;
 use log_end::LogEnd;
 use read_rounds::ReadRounds;
 use wire::{Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, Role, flags, level};
@@ -64,6 +66,7 @@ pub struct Learner {
     space: u32,
     drops: u32,
     end: LogEnd,
+    former: FormerEpoch,
     /// An earlier log with values that this learner started without.
     omitted_log: Option<u32>,
     /// The learner asks a leader in this turn.
@@ -117,6 +120,7 @@ impl Learner {
             space: 0,
             drops: 0,
             end: LogEnd::new(&setup),
+            former: FormerEpoch::default(),
             omitted_log: None,
             asks: false,
             trimmed: None,
@@ -272,6 +276,11 @@ impl Learner {
         self.end.told().map(|end| end.max(self.learned.window().known()))
     }
 
+    /// Fetches what it can from this log of a node on the same host.
+    pub fn use_neighbour(&mut self, log: LocalLog) {
+        self.catch_up.use_neighbour(log);
+    }
+
     /// The replica that this learner feeds has a durable state up to this position. The acceptors
     /// keep the log from there on.
     pub fn set_saved(&mut self, position: Position) {
@@ -361,6 +370,7 @@ impl Learner {
             self.catch_up = CatchUpTimer::for_window(&self.setup);
             self.reader = ReadReporter::default();
             self.reads.restart();
+            self.former = FormerEpoch::default();
             (self.end, self.asks) = (LogEnd::new(&self.setup), true);
             self.receive_space(self.space, self.drops);
         }
@@ -396,6 +406,7 @@ impl Learner {
             Some(_) => [gap].into_iter().collect(),
             None => window.missing::<RANGES_MAX>(until),
         };
+        self.catch_up.skip_to(self.learned.skips_to());
         let Some((missing, to)) = self.catch_up.turn_in_node(now, CATCH_UP, gap, &lacks, out) else { return };
         let missing = records(&missing);
         if !missing.is_empty() {
@@ -463,12 +474,16 @@ impl Process for Learner {
             Body::ReadIndex(..) => self.hears_voter(from, packet),
             Body::JoinAnswer(body, told) if packet.header.log.get() != 0 => {
                 self.hears_voter(from, packet);
+                if body.ballot.get().epoch() < self.learned.epoch() {
+                    self.former.hears_acceptor(now, packet.sender.id, body, told.len());
+                }
                 if let Some(until) =
                     self.end.hears_acceptor(now, (packet.sender, packet.header.sequence()), body, told)
                 {
                     self.learned.refuse_beyond(until.max(self.learned.window().known()));
                 }
             }
+            Body::Members(_, list) => self.former.hears_members(list),
             Body::Repair(body, _) if packet.has(flags::DECIDED) => {
                 self.catch_up.weigh(packet);
                 self.catch_up.repaired(body.instance.get());

@@ -18,6 +18,7 @@ use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::acceptor::Acceptor;
+use paxos_core::protocol::outbox::LocalLog;
 use paxos_core::protocol::proposer::Proposer;
 use paxos_core::protocol::safety::value_list::{HEAD, Position, ValueCursor};
 use std::path::{Path, PathBuf};
@@ -107,6 +108,11 @@ impl Reactor {
         let own = self.clusters.iter().position(is_served).filter(|_| from != Some(HEAD));
         let home = self.clusters.iter().position(holds_start).or(own).or_else(|| self.current());
         home.map_or(conf, |at| &self.clusters[at].conf).clone()
+    }
+
+    /// What a learner on this host can get from the acceptor of the present cluster.
+    pub fn local_log(&self) -> Option<LocalLog> {
+        self.clusters[self.current()?].node.local_log()
     }
 
     /// Starts the roles in the earlier clusters. The node runs without those that fail.

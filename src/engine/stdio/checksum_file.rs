@@ -63,16 +63,22 @@ impl ChecksumFile {
         let mut stored = Record::default();
         let is_read =
             this.file.as_ref().is_some_and(|file| file.read_exact_at(stored.as_mut_bytes(), 0).is_ok());
-        if is_read && stored.checksum == stored.checksum() {
+        let is_intact = is_read && stored.checksum == stored.checksum();
+        if is_intact {
             let mut entries = stored.latest.into_iter().chain(stored.synced);
             let entry = entries.find(|entry| Some(entry.position.into()) == position);
             this.record.latest[0] = entry.unwrap_or_default();
             // The synced bookmark stays in force until the next sync.
             this.record.synced = if entry.is_some() { stored.synced } else { Default::default() };
-        } else if this.file.as_ref().is_some_and(|file| file.metadata().is_ok_and(|it| it.len() > 0)) {
+        }
+        if this.latest().is_none() && position.is_some_and(|position| position != Position::START) {
+            let has_bytes =
+                this.file.as_ref().is_some_and(|file| file.metadata().is_ok_and(|it| it.len() > 0));
+            let problem =
+                if has_bytes && !is_intact { "is damaged" } else { "lacks the checksum of the last batch" };
             log::warn!(
                 target: "paxos",
-                "{} is damaged, so this run cannot tell whether the acceptors' disks went back to snapshots \
+                "{} {problem}, so this run cannot tell whether the acceptors' disks went back to snapshots \
                  since the last one. If they did, use a new output file",
                 this.path.display()
             );

@@ -2,11 +2,17 @@
 
 use super::World;
 use crate::check::Checked;
-use crate::process::{Process, Program, learner_of};
+use crate::failure::hold;
+use crate::process::{EndRequest, Process, Program, learner_of};
 use crate::stream::Shape;
+use paxos_core::limits::MS;
 use paxos_core::protocol::learner::Learner;
-use paxos_core::protocol::safety::value_list::{Position, ValueCursor, ValueOrigin};
+use paxos_core::protocol::safety::value_list::{HEAD, Position, ValueCursor, ValueOrigin};
 use wire::Role;
+
+/// The id of the learner that acts like that of a gateway. It begins at the end of the log, and keeps asking
+/// where the log ends now.
+pub(super) const GATEWAY: u16 = 7080;
 
 impl World {
     /// Submits what is due, and consumes what is delivered.
@@ -70,8 +76,39 @@ impl World {
             save(learner);
             process.node.request_turn(Role::Learner);
         }
-        let checked = self.check_output(process);
+        let checked = self.check_output(process).and_then(|()| self.run_gateway(process));
         self.found(checked)
+    }
+
+    /// Invariant 26: once a request for the end of the log is confirmed, every value that was chosen before
+    /// it is delivered.
+    fn run_gateway(&mut self, process: &mut Process) -> Checked {
+        let (learner, state) = (learner_of(&mut process.node), process.io.state(Role::Learner));
+        if state.me.id != GATEWAY {
+            return Ok(());
+        }
+        if state.view.from == Some(HEAD) {
+            state.view.from = learner.begin_at_end().or(Some(HEAD));
+            return Ok(());
+        }
+        let request = &mut state.end_request;
+        if let Some(chosen) = request.chosen.take_if(|_| learner.confirmed_reads() >= request.count) {
+            hold!(
+                state.printed >= chosen,
+                Acknowledged,
+                "{} finds an end that lies before a chosen value",
+                state.me
+            );
+            self.count("end of the log confirmed");
+        }
+        if request.chosen.is_none() && self.now >= request.began + 20 * MS {
+            let chosen = Some(self.checker.current().delivery.output().len());
+            *request = EndRequest { count: request.count + 1, began: self.now, chosen };
+        }
+        if learner.await_reads(request.count - u64::from(request.chosen.is_some())..request.count) {
+            process.node.request_turn(Role::Learner);
+        }
+        Ok(())
     }
 
     fn consume(&mut self, process: &mut Process) -> Checked {

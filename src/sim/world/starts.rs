@@ -1,5 +1,6 @@
 //! Starts processes, and decides which roles share one.
 
+use super::programs::GATEWAY;
 use super::programs::save;
 use super::service::CONSUMER;
 use super::{Host, World};
@@ -304,15 +305,15 @@ impl World {
         let from = match id {
             // A learner that skips to the end has no position, so it could answer no read.
             MIGRATION if self.migration.as_ref().is_some_and(|one| one.reads_new_log()) => None,
-            MIGRATION => Some(HEAD),
+            MIGRATION | GATEWAY => Some(HEAD),
             _ => from.or((self.conditions.sizes.keep == u64::MAX).then_some(Position::START)),
         };
         let format = if is_guest { ValueFormat::List } else { format };
         LearnerView {
             format,
             from,
-            saves: saves && id != MIGRATION,
-            is_passive: is_passive && !saves && id != MIGRATION,
+            saves: saves && ![MIGRATION, GATEWAY].contains(&id),
+            is_passive: id == GATEWAY || is_passive && !saves && id != MIGRATION,
         }
     }
 

@@ -45,9 +45,9 @@ pub struct ClientEnd {
 pub struct LearnerSlot {
     /// Woken when the handle should take the learner. It runs under the hub's lock.
     bell: Waker,
-    /// The log and the instance up to which the handle has seen the learner. `None`: the handle has it
-    /// now, or was notified.
-    seen: Option<(u32, u64)>,
+    /// The log, the instance and the read up to which the handle has seen the learner. `None`: the handle
+    /// has it now, or was notified.
+    seen: Option<(u32, u64, u64)>,
     feeds_replica: bool,
     pub failure: Option<Failure>,
     /// The learner that has ended, with its last values.
@@ -92,8 +92,10 @@ impl LearnerSlot {
         self.seen = None;
     }
 
-    fn progress(learner: &Learner) -> (u32, u64) {
-        (learner.log_id(), learner.delivered_until())
+    fn progress(learner: &Learner) -> (u32, u64, u64) {
+        // The reads of a replica are completed within the turn.
+        let reads = if learner.feeds_replica() { 0 } else { learner.confirmed_reads() };
+        (learner.log_id(), learner.delivered_until(), reads)
     }
 
     fn ring(&mut self) {

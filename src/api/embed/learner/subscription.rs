@@ -32,6 +32,8 @@ pub struct Subscription {
     events: Events,
     /// How many of the delivered values the program has.
     taken: ValueCursor,
+    /// The start of the last batch whose checksum the program has asked for, and that checksum.
+    batch: Option<(Position, Option<u64>)>,
     ended: Option<Failure>,
     /// As they were when the node last lent the learner.
     config: Config,
@@ -93,6 +95,7 @@ impl Subscription {
             is_nonblocking: false,
             events: Events::new(),
             taken: ValueCursor::default(),
+            batch: None,
             ended: None,
             config,
             incarnation: 0,
@@ -134,6 +137,19 @@ impl Subscription {
         let (ValueOrigin { position, client, session, sequence }, bytes) =
             values.next(&mut self.taken, held)?;
         Some(Value { position, client, session, sequence, bytes })
+    }
+
+    /// The same with the checksum of the value's batch.
+    #[inline]
+    pub fn next_with_checksum(&mut self) -> Option<(Value<'_>, Option<u64>)> {
+        let role = self.role.as_ref()?;
+        let (values, held) = role.values();
+        let (ValueOrigin { position, client, session, sequence }, bytes) =
+            values.next(&mut self.taken, held)?;
+        let start = Position { index: 0, ..position };
+        self.batch.take_if(|(known, _)| *known != start);
+        let (_, checksum) = *self.batch.get_or_insert_with(|| (start, role.batch_checksum(start)));
+        Some((Value { position, client, session, sequence, bytes }, checksum))
     }
 
     /// Takes a turn, as soon as there is something to do, or after this time. Nothing may be left of

@@ -2,7 +2,8 @@
 
 use crate::embed::hub::HubOwner;
 use crate::embed::learner::Subscription;
-use crate::embed::{Config, Error, Failure, Learner, Position};
+use crate::embed::{Config, Error, Failure, Learner};
+use paxos_core::protocol::safety::value_list::HEAD;
 use paxos_engine::poller::Events;
 use paxos_engine::reactor::{End, Reactor, ReactorError};
 use std::sync::{Arc, OnceLock};
@@ -54,16 +55,25 @@ impl SharedNode {
         mem::replace(&mut state.reactor, Err(Failure::closed())).map(|reactor| *reactor).map_err(lost)
     }
 
-    /// Starts a passive learner in the node. It draws its id, because a separate learner may have the node's.
+    /// Starts a passive learner in the node, for [`Learner::begin_at_end`]. It draws its id, because a
+    /// separate learner may have the node's.
     ///
     /// # Errors
     /// [`Error::TimedOut`] until the node runs. Otherwise as [`Node::learner`](crate::Node::learner).
-    pub fn learner(&self, config: &Config, from: Position) -> Result<Learner, Error> {
+    pub fn learner(&self, config: &Config) -> Result<Learner, Error> {
         let hub = self.0.get().ok_or(Error::TimedOut)?;
         hub.lock().running().map_err(Failure::into_error)?.draw_guest_id();
-        let mut subscription = Subscription::join(hub, config, Some(from)).map_err(Failure::into_error)?;
+        let mut subscription = Subscription::join(hub, config, Some(HEAD)).map_err(Failure::into_error)?;
         subscription.role().set_manner(true, true);
         Ok(Learner::of(subscription))
+    }
+
+    /// Lets a new learner outside the node fetch from the node's acceptor what that has now.
+    pub fn lend_log(&self, learner: &mut Learner) {
+        let log = self.0.get().and_then(|hub| hub.lock().running().ok()?.local_log());
+        if let Some((log, subscription)) = log.zip(learner.subscription()) {
+            subscription.role().use_neighbour(log);
+        }
     }
 
     fn hub(&self) -> &HubOwner {

@@ -16,6 +16,10 @@ const OUTRUN: Nanos = 5_000 * MS;
 
 #[derive(Default)]
 pub(super) struct SourceChoice {
+    /// The process needs no instance below. A log that ends earlier is of no help.
+    pub skips_to: u64,
+    /// For a learner outside the node of its host: what the acceptor of that node had when the learner started.
+    pub neighbour: Option<LocalLog>,
     /// The first missing instance, and since when it has been that one.
     frontier: Option<(u64, Nanos)>,
     /// The shortest that the gap has been, and when.
@@ -32,9 +36,11 @@ impl SourceChoice {
             lag > SHORT
                 && now >= self.remote_until
                 && local.log_id == out.log_id()
-                && (local.kept_from..local.complete_until + CATCH_UP_MAX).contains(&frontier)
+                && (local.kept_from..local.complete_until + CATCH_UP_MAX)
+                    .contains(&frontier.max(self.skips_to))
         };
-        let Some(local) = out.host().local_log.as_ref().filter(is_useful) else {
+        let neighbour = self.neighbour.as_ref().filter(|log| frontier < log.complete_until);
+        let Some(local) = out.host().local_log.as_ref().or(neighbour).filter(is_useful) else {
             (self.frontier, self.least_lag) = (None, None);
             return None;
         };

@@ -22,11 +22,23 @@ impl Learner {
     #[must_use]
     pub fn resumable(mut self, stored: Option<(Position, u64)>) -> Learner {
         self.is_resumable = true;
-        self.continuing(stored.map_or_else(EarlierRun::default, |(position, checksum)| EarlierRun {
-            log_id: position.log_id,
-            until: 0, // The start position says that.
-            last_batch: Some(BatchChecksum { instance: position.instance, checksum }),
-        }))
+        self.continue_after(stored);
+        self
+    }
+
+    /// [`Learner::continuing`], for one that has taken no turn yet. `stored` is a position in the last batch
+    /// of the earlier run, and the [checksum](Learner::batch_checksum) there.
+    pub fn continue_after(&mut self, stored: Option<(Position, u64)>) {
+        let run = stored.map(|(position, checksum)| EarlierRun::ending_with(position, checksum));
+        self.learned.earlier = run.unwrap_or_default();
+    }
+
+    /// The checksum of the batch at this position, while the learner holds it. It holds those that its last
+    /// turn has delivered.
+    #[inline]
+    pub fn batch_checksum(&self, position: Position) -> Option<u64> {
+        let batch = self.learned.window().decided(position.instance);
+        batch.filter(|_| position.log_id == self.log_id()).map(|(_, bytes)| BatchChecksum::of(bytes))
     }
 
     /// Whether it has passed the last batch of the earlier run, or knows of none.
@@ -51,9 +63,7 @@ impl Learner {
     pub(super) fn tell_position(&self, output: &mut LineOutput) {
         let position = self.position();
         if self.is_resumable && position != output.position {
-            let here = position.filter(|position| position.log_id == self.log_id());
-            let batch = here.and_then(|position| self.learned.window().decided(position.instance));
-            output.checksum = batch.map(|(_, bytes)| BatchChecksum::of(bytes));
+            output.checksum = position.and_then(|position| self.batch_checksum(position));
         }
         output.position = position;
     }

@@ -3,8 +3,9 @@
 use super::super::flow::ReadReporter;
 use super::super::leader_lag::LeaderLag;
 use super::super::safety::quorum::{Acceptors, Lives, lives};
-use super::super::{Nanos, Outbox, Setup, Stop};
-use super::Learner;
+use super::super::safety::value_list::Position;
+use super::super::{Nanos, Outbox, Process, Setup, Stop};
+use super::{Lack, Learner};
 use crate::limits::ACCEPTORS_MAX;
 use wire::{Ballot, JoinAnswer, ProcessId, Watermark};
 use zerocopy::byteorder::big_endian::U64;
@@ -125,6 +126,12 @@ impl Learner {
         self
     }
 
+    /// For a learner that started at [`HEAD`](super::super::safety::value_list::HEAD). Once it has caught up,
+    /// this returns the end of the order, and the learner delivers all values from there on.
+    pub fn begin_at_end(&mut self) -> Option<Position> {
+        (self.lacks() == Lack::Nothing && self.successor().is_none()).then(|| self.learned.begin_here())
+    }
+
     /// Takes a watermark of the highest ballot as the answer, unless the process had seen more when
     /// it asked.
     ///
@@ -150,7 +157,15 @@ impl Learner {
     #[cold]
     pub(super) fn hears_lag(&mut self, now: Nanos, watermark: &Watermark, out: &mut Outbox) {
         let lacked = Some(self.seen_until()).filter(|seen| watermark.proposed_until.get() < *seen);
-        let Some(since) = self.end.lag.note(now, lacked.unwrap_or(0), self.setup.suspect) else { return };
+        let Some(since) = self.end.lag.note(now, lacked.unwrap_or(0), self.setup.suspect) else {
+            return self.former.end_doubt();
+        };
+        if watermark.ballot.get().epoch() < self.learned.epoch() {
+            if self.former.is_set_back(now, watermark, since, self.setup.suspect) {
+                out.stop(Stop::SetBack);
+            }
+            return;
+        }
         let top =
             self.end.majority_top(|said| said.heard >= since && said.promised <= watermark.ballot.get());
         match lacked {

@@ -1,6 +1,7 @@
-//! When a learner asks the voters on behalf of its replica's reads. [`ReadQuorum`] judges the answers.
+//! When a learner asks the voters on behalf of its replica's or its gateway's reads.
+//! [`ReadQuorum`] judges the answers.
 //!
-//! A *round* serves all reads that began before it. The replica only says which reads wait, so a new
+//! A *round* serves all reads that began before it. The program only says which reads wait, so a new
 //! learner, log or epoch simply begins new rounds.
 
 use super::super::outbox::{Outbox, To};
@@ -49,7 +50,7 @@ struct Route {
 }
 
 impl Learner {
-    /// The replica's reads with these numbers have begun, and wait. Returns whether a turn is due.
+    /// The reads with these numbers have begun, and wait. Returns whether a turn is due.
     pub fn await_reads(&mut self, waiting: Range<u64>) -> bool {
         let waiting = if self.lacks_read_level() { 0..0 } else { waiting };
         let is_news = waiting.end > self.reads.waiting.end;

@@ -219,3 +219,50 @@ fn a_position_beyond_the_end_is_refused_although_an_acceptor_with_another_order_
     hear_leader(&mut learner, 0, (FIRST, 0));
     assert_eq!(learner.out.stopping(), Some(Stop::SetBack));
 }
+
+#[test]
+fn a_learner_that_has_caught_up_from_the_head_delivers_only_what_follows() {
+    let part = |number, text: &str| {
+        let ends = (text.matches('\n').count() as u16).into();
+        [EntryHeader { ends, ..EntryHeader::new(1, 1, number, text.len()) }.as_bytes(), text.as_bytes()]
+            .concat()
+    };
+    let mut learner = learner(super::super::safety::value_list::HEAD);
+    decide(&mut learner, 0, FIRST, &part(0, "a\nb"));
+    assert_eq!(learner.role.begin_at_end(), None, "no leader has told the end");
+    hear_leader(&mut learner, 2, (FIRST, 2));
+    assert_eq!(learner.role.begin_at_end(), None, "an instance is missing");
+    assert_eq!(decide(&mut learner, 1, FIRST, &[]), b"");
+    let end = Some(Position { log_id: LOG, instance: 0, index: 1 });
+    assert_eq!([learner.role.begin_at_end(), learner.role.position()], [end; 2]);
+    assert_eq!(decide(&mut learner, 2, FIRST, &part(1, "c\n")), b"bc\n");
+}
+
+#[test]
+fn a_leader_of_an_earlier_epoch_stops_a_learner_only_if_its_log_has_no_seal() {
+    let nodes = Vec::from_iter((1..=3).map(|id| crate::members::founder(id, "db".into(), [0, 0])));
+    let first = wire::MemberList { log: LOG, version: 1, nodes, ..Default::default() };
+    let seal = wire::MemberList { version: 2, ends: Some(5), ..first.clone() }.to_bytes().unwrap();
+    let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: FIRST.incarnation() };
+    let watermark = Watermark { ballot: FIRST.into(), decided_until: 5.into(), proposed_until: 5.into() };
+    for (acceptors, top, shows_seal, stop) in
+        [(2, 5, false, Some(Stop::SetBack)), (2, 5, true, None), (2, 6, false, None), (1, 5, false, None)]
+    {
+        let mut learner = learner(Position::START);
+        (0..9).for_each(|instance| _ = decide(&mut learner, instance, FIRST, &[]));
+        learner.role.learned.adopt(wire::MemberList { version: 3, epoch: 1, begins: 5, ..first.clone() });
+        let heartbeat =
+            JoinAnswer { ballot: FIRST.into(), life: 1.into(), top: top.into(), ..JoinAnswer::new_zeroed() };
+        for _ in 0..16 {
+            learner.now += learner.role.setup.suspect / 2;
+            for id in 1..=acceptors {
+                learner.hears(acceptor(id), 0, &heartbeat, [1_u64.to_be_bytes(); 3].as_bytes());
+            }
+            learner.hears(leader, 0, &watermark, &[]);
+            if shows_seal {
+                learner.hears(leader, 0, &wire::Members::new_zeroed(), seal.as_bytes());
+            }
+        }
+        assert_eq!(learner.out.stopping(), stop, "{acceptors} {top} {shows_seal}");
+    }
+}

@@ -9,6 +9,7 @@
 //! A learner that resumes has no ballot to go by. It reads the last batch of its [`EarlierRun`]
 //! again.
 
+use super::value_list::Position;
 use wire::{Ballot, Batch};
 
 /// Bytes of a batch that are compared. They name the session and the number of its first entry.
@@ -34,6 +35,15 @@ pub struct BatchChecksum {
 }
 
 impl EarlierRun {
+    /// A run whose last batch is the one at this position, and has this checksum.
+    pub fn ending_with(position: Position, checksum: u64) -> EarlierRun {
+        EarlierRun {
+            log_id: position.log_id,
+            until: 0, // The start position says that.
+            last_batch: Some(BatchChecksum { instance: position.instance, checksum }),
+        }
+    }
+
     /// Whether that run saw another batch for this instance.
     #[inline]
     pub fn contradicts(&self, log_id: u32, instance: u64, batch: Batch<'_>) -> bool {

@@ -50,10 +50,32 @@ impl LearnedLog {
     /// the output of this one. `None` until the start position is verified and reached.
     pub fn position(&self) -> Option<Position> {
         let is_reached = self.has_arrived() && (self.delivered_until(), 0) >= self.deliver.from.offset();
+        (self.settled && self.log_id() != 0 && is_reached).then_some(self.order_end())
+    }
+
+    /// Just after the last value that was read.
+    #[inline]
+    fn order_end(&self) -> Position {
         let end = self.sessions().order_end(self.log_id());
         // An empty log may still become a successor, and its start is then not that of the order.
-        let end = if end.offset() == (0, 0) { Position::START } else { end };
-        (self.settled && self.log_id() != 0 && is_reached).then_some(end)
+        if end.offset() == (0, 0) { Position::START } else { end }
+    }
+
+    /// The instance of the latest checkpoint, for a learner that started at [`HEAD`]. Otherwise 0.
+    #[inline]
+    pub fn skips_to(&self) -> u64 {
+        let known = self.window.known();
+        if self.start.position == Some(HEAD) { known - known % self.digest.interval() } else { 0 }
+    }
+
+    /// Makes a learner that started at [`HEAD`] deliver all further values, as if it had started at the
+    /// position that this returns.
+    pub fn begin_here(&mut self) -> Position {
+        assert!(self.start.position == Some(HEAD) && self.reader.is_none());
+        self.start.position = Some(self.order_end());
+        self.deliver.from = Position { log_id: self.log_id(), ..self.sessions().end };
+        self.from = Some(self.deliver.from.instance);
+        self.order_end()
     }
 
     /// A start position in this log shows that every instance below was decided.
