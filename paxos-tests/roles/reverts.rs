@@ -67,6 +67,19 @@ fn a_running_learner_stops_when_the_log_regrows_exactly_to_its_position() {
 }
 
 #[test]
+fn a_running_learner_stops_if_the_revert_undoes_a_change_of_members() {
+    let script = |seed| {
+        format!(
+            "{} {QUICK} {THREE} {SNAPSHOTS} node 3 is removed; expect the members changed within 2s; {LOST} \
+             {REVERT} {} pass 9s",
+            NETWORKS[seed as usize % 2],
+            ["", REGROWTH][seed as usize / 2 % 2]
+        )
+    };
+    sweep_and(4, script, |world| assert_eq!(stops(world, Role::Learner), [Stop::SetBack]));
+}
+
+#[test]
 fn both_stop_also_under_a_lower_ballot_than_they_have_heard() {
     let world = run(&format!(
         "{QUICK} {SEPARATE} {SNAPSHOTS} {ELECTIONS} client 31 submits 900 values at 20/s; pass 1s; {REVERT} {FOLLOWERS}"
@@ -124,6 +137,23 @@ fn replicas_with_lost_commands_end_whether_they_run_or_resume() {
         ));
         let ends = world.tally().get("replica set back").copied().unwrap_or(0);
         assert_eq!(ends + stops(&world, Role::Client).len() as u64, 2, "{before} {after}");
+    }
+}
+
+#[test]
+fn a_replica_that_resumes_in_a_regrown_log_ends_only_if_its_commands_are_lost() {
+    let calls = "replicas get 20 calls; expect replicas answer within 5s;";
+    for (lost, ends) in [(calls, 2), ("", 0)] {
+        let script = |_| {
+            format!(
+                "{QUICK} 3 durable acceptors; 1 proposer; 2 replicas; {calls} pass 1s; {SNAPSHOTS} {lost} \
+                 crash learner 50; end replica 1; end replica 2; pass 1s; {REVERT} {REGROWTH} start replica 1; \
+                 start replica 2; pass 3s"
+            )
+        };
+        sweep_and(2, script, |world| {
+            assert_eq!(world.tally().get("replica set back").copied().unwrap_or(0), ends)
+        });
     }
 }
 

@@ -103,6 +103,7 @@ pub mod saver {
     pub struct Saver {
         pub path: PathBuf,
         pub damage: Vec<String>,
+        pub last_batch: Option<(Position, u64)>,
     }
 
     impl Saver {
@@ -117,6 +118,8 @@ pub mod saver {
         pub fn write(&self, _: SnapshotHead, _: Displaced, _: Snapshot) {
             unreachable!("there is no snapshot")
         }
+
+        pub fn store_checksum(&self, _: Position, _: u64) {}
 
         pub fn digest(&self, _: ComparisonJob) {
             unreachable!("there is no digest")

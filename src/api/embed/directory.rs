@@ -46,6 +46,10 @@ impl Directory for SnapshotDirectory {
         create_private(&self.path.join(name))
     }
 
+    fn overwrite(&mut self, name: &str) -> io::Result<File> {
+        File::options().write(true).open(self.path.join(name)).or_else(|_| self.create(name))
+    }
+
     fn sync_file(&mut self, file: File) -> io::Result<u64> {
         file.sync_all()?;
         Ok(file.metadata()?.len())
@@ -74,7 +78,7 @@ impl Directory for SnapshotDirectory {
 mod tests {
     use super::*;
     use crate::Position;
-    use paxos_core::replica::store::{Displaced, SnapshotStore};
+    use paxos_core::replica::store::{Displaced, SnapshotStore, StoredState};
     use twox_hash::XxHash3_64;
 
     type Store = SnapshotStore<SnapshotDirectory>;
@@ -124,6 +128,28 @@ mod tests {
         store.install(POSITION, |_| panic!("a repeated restore finds its snapshot there")).unwrap();
         drop(store);
         assert_eq!(load(path.path()).unwrap().1, "first");
+    }
+
+    #[test]
+    fn a_checksum_counts_only_while_it_is_intact_and_for_its_own_position() {
+        let path = tempfile::tempdir().unwrap();
+        let (mut store, _) = load(path.path()).unwrap();
+        let ending = |last| StoredState { last: Some(last), ..StoredState::default() };
+        assert_eq!(store.load_checksum(ending(POSITION)), None);
+        store.store_checksum(POSITION.next(), 1);
+        store.store_checksum(POSITION, 2);
+        assert_eq!(store.load_checksum(ending(POSITION)), Some((POSITION, 2)));
+        assert_eq!(store.load_checksum(ending(POSITION.next())), None);
+        let file = path.path().join("snapshot.checksum");
+        let intact = fs::read(&file).unwrap();
+        for at in 0..intact.len() {
+            let mut flipped = intact.clone();
+            flipped[at] ^= 1;
+            for bytes in [&flipped[..], &intact[..at]] {
+                fs::write(&file, bytes).unwrap();
+                assert_eq!(store.load_checksum(ending(POSITION)), None);
+            }
+        }
     }
 
     #[test]

@@ -78,6 +78,10 @@ pub fn explain(stop: Stop, is_new: bool, saver: &Saver, refusals: &BTreeMap<Sock
              configuration names another cluster, or the acceptors have lost their data. Keep the state; \
              to start over, use another directory"
         ),
+        Stop::SetBack => "the state holds commands that the cluster's log lacks, as if the acceptors' disks went back to \
+             snapshots. Keep this state: it may be the last copy of those commands. To rejoin, start with an empty \
+             directory and state"
+            .into(),
         _ => return Failure::of_stop(stop, stop.to_string()),
     };
     let hint = match stop {
