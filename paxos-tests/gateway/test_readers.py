@@ -13,7 +13,9 @@ MANY = {"Content-Type": "application/x-ndjson"}
 
 def post(port, *values):
     for value in values:
-        until(f"{value} is taken", lambda value=value: request(port, "/v1/values", value.encode()).status == 200)
+        until(
+            f"{value} is taken", lambda value=value: request(port, "/v1/values", value.encode()).status == 200
+        )
 
 
 def resume(port, line, checksum):
@@ -68,7 +70,9 @@ class Checksums(unittest.TestCase):
         self.restart(shutil.copytree)
         post(self.near, "lost 1", "lost 2")
         kept, _, lost = request(self.near, "/v1/values?limit=3", headers=ASKS).lines()
-        readers = [remote.Remote(f"http://127.0.0.1:{port}", timeout=LONG).values() for port in (self.near, self.far)]
+        readers = [
+            remote.Remote(f"http://127.0.0.1:{port}", timeout=LONG).values() for port in (self.near, self.far)
+        ]
         for reader in readers:
             self.assertEqual([value.bytes for value in islice(reader, 3)], [b"before", b"lost 1", b"lost 2"])
         self.revert()
