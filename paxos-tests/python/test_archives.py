@@ -9,7 +9,7 @@ from pathlib import Path
 
 import paxos
 import pytest
-from machines import LONG
+from machines import LONG, configure
 
 
 class Tally(paxos.Service):
@@ -25,6 +25,27 @@ class Tally(paxos.Service):
 
 def run(*arguments: str) -> str:
     return subprocess.check_output([sys.executable, "-m", "paxos", "-q", *arguments], text=True)
+
+
+def test_a_cold_backup_takes_an_upgrade_that_release_0_8_has_saved_only_early(port: int) -> None:
+    def release(lowest: int) -> Tally:
+        return type("Tally", (Tally,), {"service_versions": (lowest, 2)})()
+
+    config, snapshot = configure(port, data="data"), Path("data/replica/snapshot")
+    Path("paxos.conf").write_text(str(config))
+    with paxos.Node(config, 1, "data") as node:
+        (tally := node.service(release(1))).add(1)
+        tally.replica.save(LONG)
+        former = snapshot.read_bytes()
+        tally.replica.upgrade(2, LONG)
+        tally.add(2)
+    snapshot.with_suffix(".old").unlink()
+    snapshot.rename(snapshot.with_suffix(".early"))
+    snapshot.write_bytes(former)
+    run("backup", "paxos.conf", "backup", "--data", "data")
+    run("restore", "restored", "backup")
+    with paxos.Node(config, 1, "restored") as node:
+        assert node.service(release(2)).replica.read(lambda tally: tally.total, LONG) == 3
 
 
 def test_a_replay_stops_at_a_point_a_condition_or_a_bug(
