@@ -64,6 +64,11 @@ class Office(paxos.Service):
         return user
 
     @paxos.command
+    def tag(self, tags: list[str] = []) -> list[str]:  # noqa: B006
+        tags.append("new")
+        return tags
+
+    @paxos.command
     def lie(self) -> int:
         return "one"
 
@@ -122,6 +127,7 @@ def test_replies_and_errors_are_those_of_a_local_call(offices):
         lambda office: office.buy.using(request_id="first")("bob"),
         lambda office: office.buy.encode("bob"),
         lambda office: office.patch(Patch(name="a")),
+        lambda office: office.tag(),
         lambda office: office.lie(),
         lambda office: office.ticket(0),
         lambda office: asyncio.run(office.buy.acall("bob", 1)),
@@ -175,8 +181,21 @@ def test_a_worker_ignores_the_fields_that_a_later_release_has_added_to_a_result(
     with served(node, release(Ticket)()) as url:
         earlier = Remote(url).service(release(Seat))
         assert earlier.nested() == {"a": [(1, Seat(2)), (3, None)]}
-        with pytest.raises(paxos.Malformed, match="the reply cannot be decoded"):
+        with pytest.raises(paxos.Malformed, match=r"either\(\) has run, but its reply does not fit"):
             earlier.either()
+
+
+def test_a_worker_with_a_further_argument_makes_the_same_call_until_it_uses_that(offices):
+    class Later(paxos.Service):
+        @paxos.command
+        def buy(self, buyer: str, limit: int = 1000, row: int = 0) -> Ticket: ...
+
+    _, earlier = offices
+    later = earlier._remote_.service(Later)
+    for office in later, earlier, later:
+        assert office.buy.using(request_id="key")("ada") == Ticket(1, "ada")
+    with pytest.raises(paxos.Malformed, match="'row' is unknown"):
+        later.buy("bob", row=2)
 
 
 def test_any_request_id_makes_a_retry_safe(offices):

@@ -14,7 +14,7 @@ import functools
 import inspect
 import json
 import typing
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar, cast
 
 from . import _annotations, _models, _unset
@@ -107,7 +107,6 @@ class Method:
         parameters = list(_annotations.signature(function).parameters.values())[1:]
         self.signature = inspect.Signature(parameters)
         self.required = {one.name for one in parameters if one.default is one.empty}
-        self._positional = sum(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
         self.has_named_arguments = all(
             one.kind in (one.POSITIONAL_OR_KEYWORD, one.KEYWORD_ONLY) for one in parameters
         )
@@ -126,6 +125,11 @@ class Method:
     def _declarations(self) -> dict[str, tuple[Any, ...]]:
         declared, parameters = _annotations.declared_hints(self.function), self.signature.parameters
         return {name: (declared.get(name, Any), one.default) for name, one in parameters.items()}
+
+    @functools.cached_property
+    def mutable_defaults(self) -> dict[str, Any]:
+        parameters = self.signature.parameters.values()
+        return {one.name: one.default for one in parameters if not isinstance(one.default, Hashable)}
 
     @functools.cached_property
     def constraints(self) -> Constraints:
@@ -150,15 +154,6 @@ class Method:
                 raise TypeError(f"{self.name}(): {name}: {error}") from None
 
         return Converters({name: of(name) for name in self._declarations}, of("return"))
-
-    def bind(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> dict[str, Any]:
-        """Names all arguments. A default goes into the log, so that a replay does not depend on a later
-        release's."""
-        if not keywords and len(arguments) == self._positional == len(self.signature.parameters):
-            return dict(zip(self.signature.parameters, arguments))  # noqa: B905 - Python 3.9 lacks `strict`
-        bound = self.signature.bind(*arguments, **keywords)
-        bound.apply_defaults()
-        return bound.arguments
 
     def decode_arguments(self, plain: object) -> dict[str, Any]:
         if not isinstance(plain, dict):
@@ -252,6 +247,8 @@ class Command(Method):
         super().__init__(function)
         if not self.has_named_arguments:
             raise TypeError(f"the log names each argument, so {self.name}() can have no *args, **kwargs or /")
+        parameters = self.signature.parameters.values()
+        self._positional = sum(one.kind is one.POSITIONAL_OR_KEYWORD for one in parameters)
 
     def __get__(self, service: Service | None, owner: type[Service]) -> UnboundCommand | BoundCommand:
         return UnboundCommand(self, owner) if service is None else BoundCommand(self, service)
@@ -269,6 +266,15 @@ class Command(Method):
         except MISMATCH as error:
             raise failed(Malformed(f"{self.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
         return data
+
+    def bind(self, arguments: tuple[object, ...], keywords: dict[str, object]) -> dict[str, Any]:
+        """Names all arguments. A default goes into the log, so that a replay does not depend on a later
+        release's."""
+        if not keywords and len(arguments) == self._positional == len(self.signature.parameters):
+            return dict(zip(self.signature.parameters, arguments))  # noqa: B905 - Python 3.9 lacks `strict`
+        bound = self.signature.bind(*arguments, **keywords)
+        bound.apply_defaults()
+        return bound.arguments
 
     def encode_without(
         self,

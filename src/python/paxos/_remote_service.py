@@ -134,7 +134,7 @@ class RemoteMethod:
         method, remote = self._method, self._remote
         if not method.has_named_arguments:
             raise TypeError(f"HTTP names each argument, so {method.name}() can have no *args, **kwargs or /")
-        body = _encode_post(method, method.bind(arguments, keywords))
+        body = _encode_post(method, method.signature.bind(*arguments, **keywords).arguments)
         token = remote._write if self._is_command else remote._read
         headers = {**token, "Content-Type": "application/json"}
         path = "/v1/commands" if self._is_command else "/v1/queries"
@@ -166,7 +166,8 @@ class RemoteMethod:
                 return method.read_result(json.loads(reply))
             return method.read_result(_known_part(method.types.get("return", ANY), json.loads(reply)))
         except MISMATCH as error:
-            raise self._failed(Malformed(f"the reply cannot be decoded: {error}"), Outcome.APPLIED) from None
+            text = f"{method.name}() has run, but its reply does not fit this process's class: {error}"
+            raise self._failed(Malformed(text), Outcome.APPLIED) from None
 
     def _explain(self, refusal: Refused) -> Error:
         detail = refusal.problem["detail"]
@@ -204,13 +205,18 @@ class _Threads:
 
 
 def _encode_post(method: Method, named: dict[str, Any]) -> bytes:
-    """The gateway adds the name of the service, and its replica's door judges the arguments."""
-    writers = method.writers.arguments
+    """The gateway adds the name of the service, and its replica's door judges the arguments.
+
+    Omitted arguments stay out, unlike in a local call. Workers of two releases then send the same bytes for
+    the same call, so either can retry it, and replicas of either release can take it. A mutable default
+    travels, because the command must not store or change the function's own object.
+    """
+    writers, named = method.writers.arguments, {**method.mutable_defaults, **named}
     try:
         plain = convert_fields(writers, named)
         if _unset.find_paths(plain) and not _is_readable(method, plain):
             plain = with_tags(convert_fields, writers, named)  # A tagged union needs an unset tag too.
-        return dump({method.name: plain} if writers else method.name)
+        return dump({method.name: plain} if plain else method.name)
     except MISMATCH as error:
         raise failed(Malformed(f"{method.name}(): {error}"), Outcome.NOT_SUBMITTED) from None
 
