@@ -18,7 +18,9 @@ pub(super) enum Deploy {
 impl Adversary {
     pub(super) fn deploy_without_version(&mut self, step: Deploy, world: &World) {
         match step {
-            Deploy::Begin if !self.evolves => {}
+            // Few runs have no digests, so each of those gets a deploy.
+            Deploy::Begin
+                if !self.evolves || world.service.evolution.has_digests && self.chance.percent(70) => {}
             Deploy::Begin => {
                 self.let_service_rest(world);
                 if !world.service.evolution.has_digests && self.chance.percent(70) {

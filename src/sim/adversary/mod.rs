@@ -201,10 +201,7 @@ impl Adversary {
             if cluster.changes_members && chance.percent(50) {
                 episodes.push(Episode::Split);
             }
-            episodes.push(Episode::LastPowerCut);
-            if chance.percent(30) {
-                episodes.push(Episode::CarelessDeploy(deploys::Deploy::Begin));
-            }
+            episodes.extend([Episode::LastPowerCut, Episode::CarelessDeploy(deploys::Deploy::Begin)]);
             match chance.below(8) {
                 0 => episodes.extend([after, Episode::Disaster]),
                 1 => episodes.extend(
