@@ -16,7 +16,8 @@ use wire::{Batch, LISTED, Layout, ProcessId, Role, ServiceName, Stamp, Submit};
 fn decision(line: &str) -> Option<(RangeInclusive<u64>, &str)> {
     let (_, rest) = line.split_once("  decided   instance")?;
     let numbers: Vec<u64> = rest.split(',').next()?.split(' ').filter_map(|word| word.parse().ok()).collect();
-    Some((numbers[0]..=numbers[numbers.len() - 1], rest.split_once(": ").map_or("", |(_, values)| values)))
+    let values = rest.split_once(": ").and_then(|(_, values)| values.split(" (over ").next());
+    Some((numbers[0]..=numbers[numbers.len() - 1], values.unwrap_or_default()))
 }
 
 /// What the learners have printed for these instances. The simulator has compared each learner's output with it.
@@ -38,10 +39,10 @@ fn compare(log: &CheckedLog, instances: &RangeInclusive<u64>, text: &str, line: 
     let batches: Vec<Batch> = batches.collect();
     assert_eq!(
         text == "[no-op]",
-        batches[0].is_noop() && !text.is_empty() && !text.contains("[cut"),
+        batches[0].is_noop() && !text.contains("[value not seen]") && !text.contains("[cut"),
         "{line}"
     );
-    if !text.starts_with(['"', '…']) || text.contains(['\\', '\'', '[']) {
+    if !text.starts_with(['"', '…']) || text.contains(['\\', '\'', '[']) || text.contains(" is cut ") {
         return false;
     }
     let shown: Vec<&str> = text.split('"').skip(1).step_by(2).collect();

@@ -37,6 +37,8 @@ pub struct ExplainOptions {
     pub filter: Filter,
     /// Colour the lines for a terminal.
     pub colour: bool,
+    /// Show every value of a batch, and give each batch a line of its own.
+    pub lists_all: bool,
     /// The packets arrive as they are sent, so a line waits only a moment for those that repeat it.
     pub is_live: bool,
 }
@@ -47,10 +49,13 @@ pub struct ExplainSummary {
     lines: u64,
     /// The packets of the captures, with all their copies.
     packets: u64,
-    /// Sealed and cut packets, which may hide steps.
+    /// Packets that cannot be read, and may hide steps.
     sealed: u64,
     cut: u64,
+    malformed: u64,
     is_filtered: bool,
+    /// The filter names instances, and no line does.
+    lacks_instances: bool,
     /// The first instance that has a proposal or votes but no decision, and how many there are.
     undecided: Option<(u64, usize)>,
     frames: SkippedFrames,
@@ -66,8 +71,9 @@ pub fn explain<W: Write>(
     let (mut merge, mut sightings) = (Merge::new(inputs), Sightings::new(&options.filter));
     let mut summary =
         ExplainSummary { is_filtered: options.filter != Filter::default(), ..ExplainSummary::default() };
-    let interpreter = Interpreter::new(&options.filter);
-    let mut printer = Printer { interpreter, options, host: OutputHost { host, output } };
+    let interpreter = Interpreter::new(&options.filter, options.lists_all);
+    let mut printer =
+        Printer { interpreter, options, lines: 0, has_instances: false, host: OutputHost { host, output } };
     while let Some((file, datagram)) = merge.next(&mut printer) {
         sightings.find(file, &datagram, |sighting| {
             summary.count(&sighting, &mut printer.host);
@@ -80,7 +86,8 @@ pub fn explain<W: Write>(
         }
     }
     printer.print(0);
-    summary.lines = printer.interpreter.lines.count();
+    summary.lines = printer.lines;
+    summary.lacks_instances = options.filter.instances.is_some() && !printer.has_instances;
     (summary.undecided, summary.frames) = (printer.interpreter.undecided(), merge.skipped());
     (summary, output.finish())
 }
@@ -89,6 +96,9 @@ pub fn explain<W: Write>(
 struct Printer<'a, W> {
     interpreter: Interpreter<'a>,
     options: &'a ExplainOptions,
+    /// How many lines it has printed, and whether any of them was about instances.
+    lines: u64,
+    has_instances: bool,
     host: OutputHost<'a, W>,
 }
 
@@ -101,6 +111,8 @@ impl<W: Write> Printer<'_, W> {
     /// Prints all but the last `kept` lines.
     fn print(&mut self, kept: usize) {
         while let Some(line) = self.interpreter.lines.release(kept) {
+            self.lines += 1;
+            self.has_instances |= line.names_instances();
             self.host.output.with(|text| line.print(text, self.options.colour));
         }
     }
@@ -135,7 +147,7 @@ impl ExplainSummary {
                 self.sealed += 1;
                 if self.sealed == 1 {
                     host.warn(
-                        "sealed packets cannot be explained; name the cluster's key file with --key FILE",
+                        "sealed packets are left out; --key FILE is missing, or names the key of another cluster",
                     );
                 }
             }
@@ -143,6 +155,14 @@ impl ExplainSummary {
                 self.cut += 1;
                 if self.cut == 1 {
                     host.warn(&cut_advice());
+                }
+            }
+            Part::Malformed(_) => {
+                self.malformed += 1;
+                if self.malformed == 1 {
+                    host.warn(
+                        "malformed packets are left out; wire dump --malformed shows what is wrong with them",
+                    );
                 }
             }
             _ => {}
@@ -163,7 +183,11 @@ impl fmt::Display for ExplainSummary {
             Some((first, count)) => {
                 write!(f, "; the capture shows no decision for {count} instances, from {first} on")
             }
-            None if lines > 0 || self.sealed + self.cut > 0 => Ok(()),
+            None if self.sealed + self.cut + self.malformed > 0 => Ok(()),
+            None if self.lacks_instances => {
+                f.write_str("; no proposal or vote of that instance passes the filters")
+            }
+            None if lines > 0 => Ok(()),
             None if self.is_filtered => f.write_str("; no step of the protocol passes the filters"),
             None => f.write_str("; none is a step of the protocol, as when no majority or no proposer runs"),
         }

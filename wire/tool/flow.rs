@@ -82,7 +82,7 @@ pub fn explained_flow(
     options: &FlowOptions,
     host: &mut dyn Host,
 ) -> (String, FlowSummary) {
-    let mut interpreter = Interpreter::new(&options.filter);
+    let mut interpreter = Interpreter::new(&options.filter, false);
     draw(inputs, traces, options, host, &mut |sighting| interpreter.select(sighting))
 }
 

@@ -55,8 +55,7 @@ impl<'a> Sightings<'a> {
         Sightings { selection: Selection::new(filter), wholes: Wholes::default(), start_ns: None }
     }
 
-    /// Calls `see` for every packet of a datagram. A packet without an outline is shown only if the filter
-    /// accepts it.
+    /// Calls `see` for every packet of a datagram.
     pub fn find(&mut self, file: usize, datagram: &CapturedDatagram, mut see: impl FnMut(Sighting)) {
         let start = *self.start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
@@ -70,17 +69,17 @@ impl<'a> Sightings<'a> {
                 Part::Sealed(outline, _) => Some(outline),
                 Part::Malformed(_) => None,
             };
-            if wanted || outline.is_some() {
-                let whole =
-                    if let Part::Packet(packet) = &part { self.wholes.complete(packet) } else { None };
-                let (comment, whole) = (comment.take(), whole.as_deref());
-                see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, is_bundled, whole });
-            }
+            let whole = if let Part::Packet(packet) = &part { self.wholes.complete(packet) } else { None };
+            // A packet that nobody will look at must not take the comment.
+            let comment = if wanted || outline.is_some() { comment.take() } else { None };
+            let whole = whole.as_deref();
+            see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, is_bundled, whole });
         }
     }
 }
 
-/// Calls `see` for every packet of the inputs, by time. Returns the frames that were skipped.
+/// Calls `see` for every packet of the inputs, by time. A packet without an outline is shown only
+/// if the filter accepts it. Returns the frames that were skipped.
 pub fn each(
     inputs: Vec<CaptureInput>,
     filter: &Filter,
@@ -91,7 +90,9 @@ pub fn each(
     let skipped = Merge::new(inputs).each(host, |file, datagram| {
         sightings.find(file, datagram, |sighting| {
             sealed += u64::from(sighting.wanted && matches!(sighting.part, Part::Sealed(..)));
-            see(sighting);
+            if sighting.wanted || sighting.outline.is_some() {
+                see(sighting);
+            }
         });
     });
     if sealed > 0 {

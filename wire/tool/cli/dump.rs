@@ -71,10 +71,11 @@ pub struct DumpArgs {
     key: captures::KeyArg,
 
     /// Print only the steps of Paxos, in its own words, with the values and each decision
-    #[arg(long, conflicts_with_all = ["verbose", "hex", "json", "malformed"])]
+    #[arg(long, conflicts_with_all = ["hex", "json", "malformed"])]
     explain: bool,
 
-    /// Print the header, the body and each record of a packet below its line
+    /// Print the header, the body and each record of a packet below its line. With --explain, print
+    /// every value of a batch
     #[arg(short, long)]
     verbose: bool,
 
@@ -164,7 +165,12 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     }
     let (summary, written) = if args.explain {
         let is_live = is_endless || !args.files.iter().all(|path| captures::is_file(path));
-        let options = ExplainOptions { filter: options.filter, colour: options.colour, is_live };
+        let options = ExplainOptions {
+            filter: options.filter,
+            colour: options.colour,
+            lists_all: args.verbose,
+            is_live,
+        };
         let (summary, written) = explain(inputs, &options, &output, &mut host);
         let is_silent = host.talk.failed && summary.is_empty();
         (if is_silent { Vec::new() } else { vec![summary.to_string()] }, written)

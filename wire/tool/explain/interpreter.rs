@@ -75,11 +75,12 @@ impl Message<'_> {
 }
 
 impl<'a> Interpreter<'a> {
-    pub fn new(filter: &'a Filter) -> Interpreter<'a> {
+    /// With `lists_all`, a line shows every value of its batch.
+    pub fn new(filter: &'a Filter, lists_all: bool) -> Interpreter<'a> {
         Interpreter {
             filter,
             lines: Lines::default(),
-            values: ValueReader::default(),
+            values: ValueReader::new(lists_all),
             addresses: Addresses::default(),
             requests: Requests::default(),
             log: Log::default(),
@@ -120,7 +121,10 @@ impl<'a> Interpreter<'a> {
         };
         let is_routine = match packet.map(|packet| packet.body) {
             Some(Body::Phase2b(_, _, [])) => outline.header.flags & flags::FENCE == 0,
-            Some(Body::Heartbeat(_)) => outline.header.flags & flags::UNFIT == 0,
+            Some(Body::Heartbeat(_)) => {
+                outline.header.flags & (flags::UNFIT | flags::LEADING) != flags::UNFIT
+            }
+            Some(Body::Hello(body, _)) => outline.sender.role != Role::Proposer || !body.ends(outline.sender),
             Some(Body::Checkpoint(body)) => body.kept_from.get() == 0,
             _ => !is_step(kind) && led.is_none(),
         };
@@ -183,7 +187,8 @@ impl<'a> Interpreter<'a> {
             Body::Repair(body, batch) => {
                 self.batch(message, body.instance.get(), body.ballot.get(), Some(batch))
             }
-            Body::Heartbeat(_) => self.resign(message),
+            Body::Heartbeat(_) => self.resign(message, "and lets another proposer lead"),
+            Body::Hello(..) => self.resign(message, "because its process ends"),
             Body::Checkpoint(body) => self.trimmed(message, body),
             _ => false,
         }
@@ -211,14 +216,6 @@ impl<'a> Interpreter<'a> {
         }
     }
 
-    /// The receiver of a packet that only proposers take.
-    fn proposer_at(&self, address: SocketAddr) -> Receiver {
-        match self.addresses.audience(address) {
-            Audience::One(process) => Receiver::One(process),
-            _ => Receiver::Group(Role::Proposer),
-        }
-    }
-
     /// The batch of a 2a or a repair. It is read only if the log does not have it whole.
     fn read_batch(&mut self, instance: u64, ballot: Ballot, batch: Option<Batch>) -> SeenBatch {
         if let Some(known) = self.log.batch(instance, ballot).filter(|known| known.digest.is_some()) {
@@ -234,7 +231,10 @@ impl<'a> Interpreter<'a> {
     }
 
     fn submit(&mut self, message: &Message, session: u64, number: u64, entry: Option<Entry>) -> bool {
-        let receiver = self.proposer_at(message.destination);
+        let receiver = match self.addresses.audience(message.destination) {
+            Audience::One(process) => Receiver::One(process),
+            _ => Receiver::Group(Role::Proposer),
+        };
         // What a client repeats to a new leader gets a new line.
         let identity = (Kind::Submit as u8, message.sender().id, session, number, self.log.leader.ballot);
         self.lines.add_once(identity, message.sending, || {

@@ -1,22 +1,23 @@
 //! Holds lines back for a while, so that one line can stand for all packets that say the same.
 
-use super::recent::RecentMap;
+use super::recent::{QuickHash, RecentMap};
 use super::step::Step;
 use crate::dump::{SenderId, colour};
 use crate::text::RelativeTime;
 use anstyle::Style;
 use std::collections::VecDeque;
 use std::fmt::{self, Write};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::{BuildHasher, Hash};
+use std::mem::discriminant;
 use std::time::{Duration, Instant};
 use wire::{LIVES_MAX, Role};
 
-/// Answers within this time share a line, ns. A later one has a line of its own, which shows that it was slow.
+/// Packets within this time may share a line, ns. A later one has a line of its own, which shows the delay.
 const TOGETHER_NS: i128 = 50_000_000;
-/// A long value or a catch-up gets a further line after this time, ns.
+/// A stream or a catch-up gets a further line after this time, ns.
 const EXTENT_NS: i128 = 1_000_000_000;
-/// How many of the last lines may take in a new one.
-const REACH: usize = 16;
+/// How many lines apart two may be that become one.
+const REACH: usize = 32;
 /// Live lines are printed after so long without a new one. A process writes its trace every 100 ms.
 const QUIET: Duration = Duration::from_millis(150);
 /// Live lines are printed after this time in any case.
@@ -37,8 +38,9 @@ pub enum Receiver {
 }
 
 pub struct Line {
-    /// When its first packet was seen.
+    /// When its first and its last packet were seen, apart from retries.
     time_ns: i128,
+    last_ns: i128,
     /// Ascending. A decision has no sender.
     senders: heapless::Vec<SenderId, LIVES_MAX>,
     receiver: Option<Receiver>,
@@ -47,6 +49,8 @@ pub struct Line {
     step: Step,
     /// How often the step was repeated, and the time from its first packet to its last, ns.
     retries: (u64, i128),
+    /// An earlier line has taken its sender, and stands for it.
+    is_joined: bool,
 }
 
 /// A packet, as far as it matters for telling retries from copies.
@@ -84,30 +88,26 @@ impl Lines {
     pub const HELD_MAX: usize = 1024;
 
     /// How many lines there have been.
-    pub fn count(&self) -> u64 {
+    fn count(&self) -> u64 {
         self.released + self.held.len() as u64
     }
 
-    /// Adds a line, or lets an earlier one stand for it. Returns the number of that line.
+    /// Adds a line, or extends an earlier one with it. Returns the number of that line.
     pub fn add(&mut self, line: Line) -> u64 {
-        let (count, mut may_join) = (self.count(), line.step.is_answer());
-        for (earlier, number) in self.held.iter_mut().rev().take(REACH).zip((0..count).rev()) {
-            if earlier.extend(&line) || may_join && earlier.join(&line) {
-                return number;
+        let count = self.count();
+        match self.held.iter_mut().rev().take(REACH).position(|earlier| earlier.extend(&line)) {
+            Some(back) => count - 1 - back as u64,
+            None => {
+                self.held.push_back(line);
+                count
             }
-            // A vote must not seem to have come before one that may have made the majority.
-            may_join &= !earlier.step.shares_votes(&line.step);
         }
-        self.held.push_back(line);
-        count
     }
 
     /// Adds the line of a step that its sender may repeat, unless the step is known. Returns whether the packet
     /// belongs in a picture: it is wanted, and is neither a copy nor a late retry.
     pub fn add_once(&mut self, identity: impl Hash, sending: Sending, line: impl FnOnce() -> Line) -> bool {
-        let mut hasher = DefaultHasher::new();
-        identity.hash(&mut hasher);
-        let key = hasher.finish();
+        let key = QuickHash::default().hash_one(identity);
         let Some(taken) = self.taken.get_mut(&key) else {
             let line = sending.is_wanted.then(|| self.add(line()));
             self.taken
@@ -169,18 +169,41 @@ impl Lines {
         is_due
     }
 
-    /// Takes the oldest line, if more than `kept` are held.
+    /// Takes the oldest line, if more than `kept` are held. It stands for the equal answers that follow it.
     pub fn release(&mut self, kept: usize) -> Option<Line> {
-        let line = (self.held.len() > kept).then(|| self.held.pop_front())??;
-        self.released += 1;
-        Some(line)
+        while self.held.len() > kept {
+            let mut line = self.held.pop_front()?;
+            self.released += 1;
+            if line.is_joined {
+                continue;
+            }
+            for later in self.held.iter_mut().take(if line.step.is_answer() { REACH } else { 0 }) {
+                later.is_joined = later.is_joined || line.join(later);
+                // A further vote must not seem to have come before one that may have made the majority.
+                if !later.is_joined && later.step.shares_votes(&line.step) {
+                    break;
+                }
+            }
+            return Some(line);
+        }
+        None
     }
 }
 
 impl Line {
     /// A line without processes.
     pub fn new(time_ns: i128, log: Option<u32>, step: Step) -> Line {
-        Line { time_ns, senders: heapless::Vec::new(), receiver: None, log, step, retries: (0, 0) }
+        let senders = heapless::Vec::new();
+        Line {
+            time_ns,
+            last_ns: time_ns,
+            senders,
+            receiver: None,
+            log,
+            step,
+            retries: (0, 0),
+            is_joined: false,
+        }
     }
 
     pub fn sent(self, sender: SenderId, receiver: Option<Receiver>) -> Line {
@@ -189,23 +212,33 @@ impl Line {
 
     /// Takes in the next line, if the same process goes on in it.
     fn extend(&mut self, next: &Line) -> bool {
-        // Under load an acceptor sends some votes to the leader alone.
-        (self.receiver == next.receiver || matches!(self.step, Step::Accepted { .. }))
+        let is_extended = discriminant(&self.step) == discriminant(&next.step)
             && (&self.senders, self.log) == (&next.senders, next.log)
-            && (next.time_ns - self.time_ns).abs() <= EXTENT_NS
-            && self.step.extend(&next.step)
+            // Under load an acceptor sends some votes to the leader alone.
+            && (self.receiver == next.receiver || matches!(self.step, Step::Accepted { .. }))
+            && (next.time_ns - self.last_ns).abs() <= TOGETHER_NS
+            && next.time_ns - self.time_ns <= EXTENT_NS
+            && self.step.extend(&next.step);
+        if is_extended {
+            self.last_ns = next.time_ns;
+        }
+        is_extended
     }
 
-    /// Takes in the next line, if another acceptor gives the same answer in it.
-    fn join(&mut self, next: &Line) -> bool {
-        let is_same = (&self.step, self.receiver, self.log) == (&next.step, next.receiver, next.log)
-            && (next.time_ns - self.time_ns).abs() <= TOGETHER_NS;
-        next.senders.first().filter(|_| is_same).is_some_and(|sender| {
+    /// Takes the sender of a later line, if that is the same answer at about the same time.
+    fn join(&mut self, later: &Line) -> bool {
+        let is_same = (&self.step, self.receiver, self.log) == (&later.step, later.receiver, later.log)
+            && (later.time_ns - self.time_ns).abs().max((later.last_ns - self.last_ns).abs()) <= TOGETHER_NS;
+        later.senders.first().filter(|_| is_same).is_some_and(|sender| {
             match self.senders.binary_search(sender) {
                 Ok(_) => true,
                 Err(at) => self.senders.insert(at, *sender).is_ok(),
             }
         })
+    }
+
+    pub fn names_instances(&self) -> bool {
+        self.step.range().is_some()
     }
 
     pub fn print(&self, to: &mut String, colour: bool) {
@@ -233,6 +266,9 @@ impl Line {
             write!(to, "in log {log:08x}, ")?;
         }
         write!(to, "{}{style:#}", self.step)?;
+        if self.last_ns - self.time_ns > TOGETHER_NS {
+            write!(to, " (over {})", Span(self.last_ns - self.time_ns))?;
+        }
         match self.retries {
             (0, _) => {}
             (1, lasted_ns) => write!(to, " (1 retry after {})", Span(lasted_ns))?,

@@ -2,11 +2,13 @@
 
 use super::step::{Decision, EarlierVote, Evidence};
 use super::values::Contents;
-use crate::votes::{INSTANCES_MAX, Stances};
+use crate::votes::Stances;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use wire::{Ballot, ProcessId, Range, Role, Run};
 
+/// How many instances are kept. A leader has at most half as many in flight.
+const INSTANCES_MAX: usize = 4096;
 /// How many ballots of one instance are told apart. Beyond that, the lowest is forgotten.
 const BALLOTS_MAX: usize = 8;
 /// How many runs of a campaign's promises are kept.
@@ -80,6 +82,8 @@ pub struct Log {
     pub leader: Leadership,
     /// The highest watermark, or start of a phase 1. An election now concerns only the instances from there on.
     pub horizon: u64,
+    /// The highest ballot of a 1a.
+    pub prepared: Ballot,
     pub stances: Stances,
     /// The latest [`INSTANCES_MAX`] instances. Those below `floor` are forgotten.
     instances: BTreeMap<u64, Instance>,
@@ -161,7 +165,7 @@ impl Log {
         if slot.decided_in.is_none_or(|earlier| earlier < ballot)
             && let Some(majority) = self.stances.majority(&proposal.votes)
         {
-            let evidence = Evidence::Votes { majority, is_repeat: slot.decided_in.is_some() };
+            let evidence = Evidence::Votes { majority: Some(majority), is_repeat: slot.decided_in.is_some() };
             effects.push(VoteEffect::Decided(Decision { instance, ballot, evidence }));
             slot.decided_in = Some(ballot);
             self.undecided.remove(&instance);

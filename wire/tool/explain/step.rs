@@ -29,11 +29,11 @@ pub enum Step {
         contents: Rc<Contents>,
         earlier: Option<Box<EarlierVote>>,
     },
-    /// `is_piece`: the last of the instances holds only a piece of a value.
+    /// `is_open`: the contents of the last instance are [open](Contents::is_open).
     Accepted {
         instances: Range,
         ballot: Ballot,
-        is_piece: bool,
+        is_open: bool,
     },
     /// Without `contents` the capture does not show what was decided.
     Decided {
@@ -64,9 +64,9 @@ pub struct Decision {
 /// How the capture shows a decision.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
-    /// The first majority. `is_repeat`: a lower ballot had decided the instance already.
+    /// The first majority, or `None` for instances that differ in it. `is_repeat`: a lower ballot had decided the instance already.
     Votes {
-        majority: Majority,
+        majority: Option<Majority>,
         is_repeat: bool,
     },
     Watermark {
@@ -107,12 +107,9 @@ impl Step {
         })
     }
 
-    /// Whether several acceptors may share its line. The votes for a long value grow separately.
+    /// Whether several acceptors may share its line.
     pub fn is_answer(&self) -> bool {
-        matches!(
-            self,
-            Step::Accepted { is_piece: false, .. } | Step::Statement { kind: Kind::Phase1b | Kind::Nack, .. }
-        )
+        matches!(self, Step::Accepted { .. } | Step::Statement { kind: Kind::Phase1b | Kind::Nack, .. })
     }
 
     /// Whether both steps are votes, and have an instance in common.
@@ -134,7 +131,7 @@ impl Step {
         }
     }
 
-    /// Takes in the next step of the same process, if that goes on with a long value or with a catch-up.
+    /// Takes in the next step of the same process, if that goes on with a stream or a catch-up.
     pub fn extend(&mut self, next: &Step) -> bool {
         let Some((own, added)) = self.range().zip(next.range()) else { return false };
         if own.until != added.first {
@@ -145,23 +142,27 @@ impl Step {
             (Step::Submit { entries, contents }, Step::Submit { contents: next, .. })
                 if contents.continues_in(next) =>
             {
-                (*entries, *contents) = (joined, next.clone());
+                *entries = joined;
+                Rc::make_mut(contents).append(next);
             }
             (
                 Step::Accept { instances, ballot, contents, earlier },
                 Step::Accept { ballot: next_ballot, contents: next, earlier: next_earlier, .. },
             ) if ballot == next_ballot && earlier == next_earlier && contents.continues_in(next) => {
-                (*instances, *contents) = (joined, next.clone());
+                *instances = joined;
+                Rc::make_mut(contents).append(next);
             }
             (
-                Step::Accepted { instances, ballot, is_piece: is_piece @ true },
-                Step::Accepted { ballot: next_ballot, is_piece: is_next_piece, .. },
-            ) if ballot == next_ballot => (*instances, *is_piece) = (joined, *is_next_piece),
+                Step::Accepted { instances, ballot, is_open: is_open @ true },
+                Step::Accepted { ballot: next_ballot, is_open: is_next_open, .. },
+            ) if ballot == next_ballot => (*instances, *is_open) = (joined, *is_next_open),
             (
                 Step::Decided { instances, evidence, contents: Some(contents) },
                 Step::Decided { evidence: next_evidence, contents: Some(next), .. },
-            ) if evidence.is_like(next_evidence) && contents.continues_in(next) => {
-                (*instances, *contents) = (joined, next.clone());
+            ) if contents.continues_in(next) && evidence.is_like(next_evidence) => {
+                evidence.widen(next_evidence);
+                *instances = joined;
+                Rc::make_mut(contents).append(next);
             }
             (
                 Step::Request { verb, instances, remark },
@@ -169,7 +170,9 @@ impl Step {
             ) if verb == next_verb && remark == next => {
                 *instances = joined;
             }
-            (Step::Learn { instances, contents }, Step::Learn { contents: next, .. }) => {
+            (Step::Learn { instances, contents }, Step::Learn { contents: next, .. })
+                if contents.has_room() =>
+            {
                 *instances = joined;
                 Rc::make_mut(contents).append(next);
             }
@@ -180,13 +183,22 @@ impl Step {
 }
 
 impl Evidence {
-    /// Whether one line can state both. A line of several instances names no voters.
+    /// Whether one line can state both.
     fn is_like(&self, other: &Evidence) -> bool {
         match (self, other) {
             (Evidence::Votes { is_repeat: one, .. }, Evidence::Votes { is_repeat: other, .. }) => {
                 one == other
             }
             _ => self == other,
+        }
+    }
+
+    /// Becomes true of a further instance, whose evidence is alike.
+    fn widen(&mut self, other: &Evidence) {
+        if self != other
+            && let Evidence::Votes { majority, .. } = self
+        {
+            *majority = None;
         }
     }
 }
@@ -206,16 +218,21 @@ impl fmt::Display for Step {
             Step::Decided { instances, evidence, contents } => {
                 Instances(*instances).fmt(f)?;
                 match evidence {
-                    Evidence::Votes { majority: Majority { voters, acceptors }, is_repeat } => {
+                    Evidence::Votes { majority, is_repeat } => {
                         f.write_str(if *is_repeat { ", chosen again by " } else { ", chosen by " })?;
-                        match instances.len() {
-                            1 => write!(f, "{} ({} of {acceptors})", Acceptors(voters), voters.len())?,
-                            _ => f.write_str("a majority each")?,
+                        match majority {
+                            Some(Majority { voters, acceptors }) => {
+                                write!(f, "{} ({} of {acceptors})", Acceptors(voters), voters.len())?;
+                            }
+                            None => f.write_str("varying majorities")?,
                         }
                     }
                     Evidence::Watermark { leader } => write!(f, ", says the leader P{leader}")?,
                 }
-                contents.as_ref().map_or(Ok(()), |contents| write!(f, ": {contents}"))
+                match contents {
+                    Some(contents) => write!(f, ": {contents}"),
+                    None => f.write_str(": [value not seen]"),
+                }
             }
             Step::Request { instances, remark, .. } => write!(f, "{}{remark}", Instances(*instances)),
             Step::Learn { instances, contents } => write!(f, "{}: {contents}", Instances(*instances)),

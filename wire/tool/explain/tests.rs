@@ -7,8 +7,8 @@ use crate::dump::InstanceFilter;
 use crate::flow::{FlowOptions, PictureFormat, explained_flow};
 use std::time::Duration;
 use wire::{
-    Ballot, CatchUp, EntryHeader, Heartbeat, LISTED, Nack, Phase1a, Phase1b, Phase2a, Phase2b, Range,
-    RangeRecord, Repair, Role, Run, Submit, Watermark, flags,
+    Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, Phase2b,
+    ProcessId, Range, RangeRecord, Repair, Role, Run, Submit, Watermark, flags,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
@@ -151,8 +151,11 @@ fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
 }
 
 fn explained(files: &[Vec<u8>], filter: Filter) -> Explanation {
+    explained_with(files, ExplainOptions { filter, ..ExplainOptions::default() })
+}
+
+fn explained_with(files: &[Vec<u8>], options: ExplainOptions) -> Explanation {
     let (mut text, mut host) = (Vec::new(), Explanation::default());
-    let options = ExplainOptions { filter, ..ExplainOptions::default() };
     let (summary, written) = explain(inputs(files), &options, &Output::new(&mut text), &mut host);
     written.expect("a vector takes it");
     Explanation { text: String::from_utf8(text).expect("text"), summary: summary.to_string(), ..host }
@@ -272,7 +275,7 @@ fn a_watermark_names_only_a_value_of_its_own_ballot() {
     scene.propose(FIRST, 0, &lines_of("apple\n")).propose(FIRST, 1, &lines_of("pear\n"));
     let steps = scene.watermark(FIRST, 1).watermark(SECOND, 9).steps();
     assert_eq!(steps[3], r#"decided instance 0, says the leader P1: "apple""#);
-    assert_eq!(steps[5..], ["decided instance 1, says the leader P2"]);
+    assert_eq!(steps[5..], ["decided instance 1, says the leader P2: [value not seen]"]);
 }
 
 #[test]
@@ -306,7 +309,7 @@ fn a_vote_is_not_moved_before_the_one_that_made_the_majority() {
     assert_eq!(
         steps[2..],
         [
-            "decided instance 0, chosen by A1 and A3 (2 of 3)",
+            "decided instance 0, chosen by A1 and A3 (2 of 3): [value not seen]",
             "A2 → learners accepted instance 0, ballot 1.P1"
         ]
     );
@@ -319,7 +322,7 @@ fn live_lines_wait_until_it_is_quiet_and_later_retries_get_ever_fewer_lines() {
         scene.submit(0, &word);
     }
     let (filter, mut text, mut now) = (Filter::default(), String::new(), Instant::now());
-    let mut interpreter = Interpreter::new(&filter);
+    let mut interpreter = Interpreter::new(&filter, false);
     crate::sighting::each(inputs(&[scene.run.whole()]), &filter, &mut Calm, |sighting| {
         interpreter.see(&sighting);
         assert!(!interpreter.lines.settle(now));
@@ -353,13 +356,70 @@ fn any_value_is_safe_text() {
 fn a_long_batch_shows_its_first_values_and_a_split_value_is_shown_where_it_ends() {
     let numbers: String = (1..=100).map(|number| format!("{number}\n")).collect();
     let mut scene = Scene::default();
-    scene
-        .submit(0, &lines_of(&(numbers + "app")))
-        .submit(1, &lines_of("le\n"))
-        .submit(5, &lines_of("ar\nplum\n"));
-    let values: Vec<String> =
-        scene.steps().iter().map(|step| step.replace("C1 → proposers submit ", "")).collect();
-    assert_eq!(values, [r#""1" "2" "3" "4" "5" "6" "7" and 93 more"#, r#""apple""#, r#"…"ar" "plum""#]);
+    scene.submit(0, &lines_of(&(numbers + "app"))).after(60_000).submit(1, &lines_of("le\n"));
+    let steps = scene.submit(5, &lines_of("ar\nplum\n")).submit(6, &lines_of("fi")).steps();
+    assert_eq!(
+        steps.iter().map(|step| step.replace("C1 → proposers submit ", "")).collect::<Vec<_>>(),
+        [
+            r#""1" "2" "3" "4" "5" "6" "7" and 93 more"#,
+            r#""apple""#,
+            r#"…"ar" "plum""#,
+            r#"a piece of "fi"…"#
+        ]
+    );
+}
+
+#[test]
+fn a_stream_takes_a_line_a_second_for_each_step() {
+    let (mut scene, full) = (Scene::default(), lines_of(&"apple\n".repeat(100)));
+    for number in 0..150 {
+        scene.propose(FIRST, number, &full).vote(1, FIRST, number..number + 1).vote(3, FIRST, 0..number + 1);
+        scene.after(9_700);
+    }
+    let values = r#""apple" "apple" "apple" "apple" and"#;
+    assert_eq!(
+        scene.steps()[1..5],
+        [
+            format!(
+                "P1 → acceptors accept instances 0 to 100, ballot 1.P1: {values} 10096 more (over 1.0 s)"
+            ),
+            "A1 A3 → learners accepted instances 0 to 100, ballot 1.P1 (over 1.0 s)".into(),
+            format!(
+                "decided instances 0 to 100, chosen by A1 and A3 (2 of 3): {values} 10096 more (over 1.0 s)"
+            ),
+            format!(
+                "P1 → acceptors accept instances 101 to 149, ballot 1.P1: {values} 4896 more (over 480 ms)"
+            ),
+        ]
+    );
+}
+
+#[test]
+fn on_request_every_value_is_listed_in_the_line_of_its_own_batch() {
+    let numbers: String = (1..=100).map(|number| format!("{number}\n")).collect();
+    let mut scene = Scene::default();
+    scene.propose(FIRST, 0, &lines_of(&(numbers + "app"))).propose(FIRST, 1, &lines_of("le\n"));
+    let options = ExplainOptions { lists_all: true, ..ExplainOptions::default() };
+    let steps = steps(&explained_with(&[scene.run.whole()], options).text);
+    assert!(steps[1].ends_with(r#" "98" "99" "100""#) && steps[1].matches('"').count() == 200, "{steps:?}");
+    assert_eq!(steps[2], r#"P1 → acceptors accept instance 1, ballot 1.P1: "apple""#);
+}
+
+#[test]
+fn a_damaged_packet_and_an_absent_instance_are_mentioned() {
+    let mut scene = two_words();
+    let absent = Filter { instances: Some(InstanceFilter { first: 9, last: 9 }), ..Filter::default() };
+    assert!(explained(&[scene.run.whole()], absent.clone()).summary.contains("no proposal or vote"));
+    *scene.run.datagrams[7].1.last_mut().expect("it has bytes") ^= 1;
+    let warnings = explained(&[scene.run.whole()], absent).warnings;
+    assert!(matches!(&warnings[..], [one] if one.contains("--malformed")), "{warnings:?}");
+}
+
+#[test]
+fn a_leader_that_ends_in_order_resigns() {
+    let farewell = Hello::farewell(ProcessId { role: Role::Proposer, id: 1, incarnation: 7 });
+    let steps = Scene::default().watermark(FIRST, 0).send((Role::Proposer, 1), 0, &farewell, &[]).steps();
+    assert_eq!(steps[1..], ["P1 resigns ballot 1.P1, because its process ends"]);
 }
 
 #[test]
@@ -376,10 +436,10 @@ fn a_value_of_a_mebibyte_takes_one_short_line_for_each_step() {
     for step in [
         format!("C1 → proposers submit {value}"),
         format!("P1 → acceptors accept instances 0 to 1024, ballot 1.P1: {value}"),
-        "A1 → learners accepted instances 0 to 1024, ballot 1.P1".into(),
-        format!("decided instances 0 to 1024, chosen by a majority each: {value}"),
+        "A1 A2 → learners accepted instances 0 to 1024, ballot 1.P1".into(),
+        format!("decided instances 0 to 1024, chosen by varying majorities: {value}"),
     ] {
-        assert!(steps.iter().any(|own| *own == step), "{step}: {steps:#?}");
+        assert!(steps.iter().any(|own| own.starts_with(&step)), "{step}: {steps:#?}");
     }
 }
 
@@ -476,5 +536,5 @@ fn the_picture_has_the_packets_that_have_a_line() {
 #[test]
 fn a_vote_for_billions_of_instances_is_read_only_as_far_as_can_be_counted() {
     let steps = Scene::default().vote(1, FIRST, 0..u64::from(u32::MAX)).steps();
-    assert_eq!(steps, ["A1 → learners accepted instances 0 to 16383, ballot 1.P1"]);
+    assert_eq!(steps, ["A1 → learners accepted instances 0 to 4095, ballot 1.P1"]);
 }

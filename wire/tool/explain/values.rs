@@ -22,43 +22,50 @@ pub struct Contents {
     /// How many values and phrases `text` has, and how many follow them.
     shown: u64,
     more: u64,
-    /// If no value ends here: the client whose value goes on. `text` then has its beginning.
-    pub piece_of: Option<u16>,
-    /// The client of the first entry.
-    first_client: Option<u16>,
-    pub is_cut: bool,
+    /// No value ends here, and `text` has the beginning of the one that goes on.
+    is_piece: bool,
+    has_stream: bool,
+    /// A client is in the middle of a stream: the last value goes on, or there are too many to show. The next
+    /// entries may share the line, because a line for each would only fill the screen.
+    pub is_open: bool,
+    is_cut: bool,
+    lists_all: bool,
 }
 
 impl Contents {
-    /// Those of a packet that the capture has cut.
+    /// Those of a packet that the capture has cut. Only long packets are cut.
     pub fn cut() -> Contents {
-        Contents { is_cut: true, ..Contents::default() }
+        Contents { is_cut: true, is_open: true, has_stream: true, ..Contents::default() }
     }
 
-    /// Whether these hold only a piece of a value, and `next` goes on with that value.
+    /// Whether further entries can be appended without hiding a value that must be shown.
+    pub fn has_room(&self) -> bool {
+        !self.lists_all || self.shown == 0
+    }
+
     pub fn continues_in(&self, next: &Contents) -> bool {
-        self.piece_of.is_some() && self.piece_of == next.first_client
+        self.is_open && next.has_stream
     }
 
     /// Adds the contents of the entries that follow.
     pub fn append(&mut self, next: &Contents) {
         if self.shown == 0 {
             *self = Contents { is_cut: self.is_cut, ..next.clone() };
-        } else if next.shown > 0 && self.more == 0 && self.text.len() + next.text.len() < 2 * LIST_WIDTH {
+        } else if next.shown > 0 && self.more == 0 && self.text.len() < LIST_WIDTH {
             self.text.extend([" ", &next.text]);
             (self.shown, self.more) = (self.shown + next.shown, next.more);
         } else {
             self.more += next.shown + next.more;
         }
-        self.is_cut |= next.is_cut;
+        (self.is_open, self.is_cut) = (next.is_open, self.is_cut || next.is_cut);
     }
 
     /// The text to which a further value or phrase may be written, if there is room.
     fn next_item(&mut self) -> Option<&mut String> {
-        if self.piece_of.take().is_some() {
+        if std::mem::take(&mut self.is_piece) {
             self.text.clear();
         }
-        if self.text.len() >= LIST_WIDTH {
+        if self.text.len() >= LIST_WIDTH && !self.lists_all {
             return None;
         }
         if self.shown > 0 {
@@ -78,7 +85,7 @@ impl Contents {
 
 impl fmt::Display for Contents {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if self.piece_of.is_some() {
+        if self.is_piece {
             f.write_str("a piece of ")?;
         }
         f.write_str(&self.text)?;
@@ -92,7 +99,7 @@ impl fmt::Display for Contents {
 }
 
 /// The part of a value that earlier entries hold.
-#[derive(Clone, Default)]
+#[derive(Default)]
 struct ValueStart {
     head: Vec<u8>,
     length: usize,
@@ -101,20 +108,25 @@ struct ValueStart {
 }
 
 impl ValueStart {
-    fn extend(&mut self, bytes: &[u8]) {
-        self.head.extend_from_slice(&bytes[..bytes.len().min(HEAD_MAX - self.head.len())]);
-        self.length += bytes.len();
+    fn followed_by(&self, bytes: &[u8]) -> ValueStart {
+        let head = [&self.head, &bytes[..bytes.len().min(HEAD_MAX - self.head.len())]].concat();
+        ValueStart { head, length: self.length + bytes.len(), ..*self }
     }
 }
 
 /// Follows the streams of all clients from entry to entry.
-#[derive(Default)]
 pub struct ValueReader {
+    /// Every value of a batch is shown.
+    lists_all: bool,
     /// By entry: what precedes it of its first value.
     starts: RecentMap<EntryId, ValueStart>,
 }
 
 impl ValueReader {
+    pub fn new(lists_all: bool) -> ValueReader {
+        ValueReader { lists_all, starts: RecentMap::default() }
+    }
+
     pub fn read_batch(&mut self, batch: Batch) -> Contents {
         let mut contents = self.read(batch.entries());
         if batch.is_noop() {
@@ -124,12 +136,15 @@ impl ValueReader {
     }
 
     pub fn read<'a>(&mut self, entries: impl IntoIterator<Item = Entry<'a>>) -> Contents {
-        let mut contents = Contents { text: String::with_capacity(2 * VALUE_WIDTH), ..Contents::default() };
+        let mut contents = Contents {
+            text: String::with_capacity(2 * VALUE_WIDTH),
+            lists_all: self.lists_all,
+            ..Contents::default()
+        };
         for entry in entries {
             if entry.incarnation == CHECKPOINT || entry.is_migration() {
                 add_own_entry(&mut contents, &entry);
             } else {
-                contents.first_client.get_or_insert(entry.client);
                 self.add_values(&mut contents, &entry);
             }
         }
@@ -139,29 +154,28 @@ impl ValueReader {
     fn add_values(&mut self, contents: &mut Contents, entry: &Entry) {
         let id = |number| (entry.client, entry.incarnation, number);
         let unknown = ValueStart { is_incomplete: entry.number > 0, ..ValueStart::default() };
-        let mut start = self.starts.get_mut(&id(entry.number)).map_or(unknown, |start| start.clone());
+        let start = self.starts.get_mut(&id(entry.number)).map_or(&unknown, |start| start);
         let mut shown = 0;
         for value in entry.values() {
             let Some(text) = contents.next_item() else { break };
             if shown > 0 || start.length == 0 && !start.is_incomplete {
                 write_value(text, value, Some(value.len()));
             } else {
-                start.extend(value);
-                write_started(text, &start, Some(start.length));
+                write_started(text, &start.followed_by(value), Some(start.length + value.len()));
             }
             shown += 1;
         }
         contents.more += u64::from(entry.count()).saturating_sub(shown);
         let (whole, rest) = entry.bytes().split_at(entry.whole());
-        if !whole.is_empty() {
-            start = ValueStart::default();
-        }
-        start.extend(rest);
+        let start =
+            if whole.is_empty() { start.followed_by(rest) } else { ValueStart::default().followed_by(rest) };
         if contents.shown == 0 {
             contents.text.clear();
-            contents.piece_of = Some(entry.client);
+            contents.is_piece = true;
             write_started(&mut contents.text, &start, None);
         }
+        contents.has_stream = true;
+        contents.is_open = contents.has_room() && (!rest.is_empty() || contents.more > 0);
         match self.starts.get_mut(&id(entry.number + 1)) {
             Some(known) if known.is_incomplete => *known = start,
             Some(_) => {}
@@ -216,24 +230,36 @@ fn write_value(to: &mut String, head: &[u8], length: Option<usize>) {
 /// Writes at most [`VALUE_WIDTH`] characters in quotes, and escapes whatever a terminal might act on. Returns
 /// whether that was all.
 fn write_quoted(to: &mut String, bytes: &[u8]) -> bool {
-    // A character has up to 4 bytes, so this ends within one only if there is too much to show.
-    let front = &bytes[..bytes.len().min(4 * VALUE_WIDTH + 4)];
+    let first = &bytes[..bytes.len().min(VALUE_WIDTH)];
     // JSON reads better without a backslash before each of its quotes.
-    let quote = if front.iter().take(VALUE_WIDTH).any(|byte| *byte == b'"') { '\'' } else { '"' };
+    let quote = if first.contains(&b'"') { '\'' } else { '"' };
+    let is_plain =
+        |character: char| matches!(character, ' '..='~') && character != quote && character != '\\';
     to.push(quote);
-    let mut width = 0;
-    let is_whole = front.utf8_chunks().all(|chunk| {
-        let mut put = |characters: usize, text: &dyn Fn(&mut String)| {
-            width += characters;
-            (width <= VALUE_WIDTH).then(|| text(to)).is_some()
-        };
-        chunk.valid().chars().all(|character| match character {
-            ' '..='~' if character != quote && character != '\\' => put(1, &|to| to.push(character)),
-            _ => put(character.escape_debug().len(), &|to| to.extend(character.escape_debug())),
-        }) && chunk.invalid().iter().all(|byte| put(4, &|to| to.extend(byte.escape_ascii().map(char::from))))
-    });
+    let is_whole = match str::from_utf8(first) {
+        Ok(text) if first.iter().all(|byte| is_plain(char::from(*byte))) => {
+            to.push_str(text);
+            first.len() == bytes.len()
+        }
+        _ => write_escaped(to, bytes, is_plain),
+    };
     to.push(quote);
     is_whole
+}
+
+fn write_escaped(to: &mut String, bytes: &[u8], is_plain: impl Fn(char) -> bool) -> bool {
+    let mut width = 0;
+    let mut put = |text: &mut dyn ExactSizeIterator<Item = char>| {
+        width += text.len();
+        (width <= VALUE_WIDTH).then(|| to.extend(text)).is_some()
+    };
+    // A character has up to 4 bytes, so this ends within one only if there is too much to show.
+    bytes[..bytes.len().min(4 * VALUE_WIDTH + 4)].utf8_chunks().all(|chunk| {
+        chunk.valid().chars().all(|character| match is_plain(character) {
+            true => put(&mut std::iter::once(character)),
+            false => put(&mut character.escape_debug()),
+        }) && chunk.invalid().iter().all(|byte| put(&mut std::ascii::escape_default(*byte).map(char::from)))
+    })
 }
 
 /// What a replica has wrapped in a value.

@@ -7,7 +7,7 @@ use wire::{Ballot, Batch, Checkpoint, Fetch, Kind, Range, RangeRecord, Role, fla
 
 impl Interpreter<'_> {
     pub(super) fn catch_up(&mut self, message: &Message, ranges: &[RangeRecord]) -> bool {
-        let receiver = self.proposer_at(message.destination);
+        let receiver = Receiver::Group(Role::Proposer);
         match message.is_comparison() {
             true => self.request(
                 message,

@@ -14,11 +14,16 @@ impl Interpreter<'_> {
     pub(super) fn prepare(&mut self, message: &Message, body: &Phase1a) -> bool {
         let (ballot, from) = (body.ballot.get(), body.from.get());
         self.log.horizon = self.log.horizon.max(from);
+        let is_further = ballot == self.log.prepared;
+        self.log.prepared = self.log.prepared.max(ballot);
         let (sending, leader) = (self.election_step(message, &[ballot], from), &self.log.leader);
         self.lines.add_once((Kind::Phase1a as u8, ballot, from), sending, || {
             let mut text = TextBuffer(format!("ballot {ballot}, from instance {from} on"));
             let (led, silence) = (leader.ballot, Span(sending.time_ns - leader.heard_ns));
-            if !led.is_zero() && led < ballot && led.proposer() != ballot.proposer() && !leader.has_resigned {
+            let is_rival = !led.is_zero() && led < ballot && led.proposer() != ballot.proposer();
+            if is_further {
+                write!(text, "; the same election goes on");
+            } else if is_rival && !leader.has_resigned {
                 write!(text, "; P{} was last heard {silence} ago", led.proposer());
             }
             let step = Step::Statement { verb: "prepare", kind: Kind::Phase1a, text: text.0 };
@@ -68,20 +73,14 @@ impl Interpreter<'_> {
         self.change_leader(message, "leads", text.0)
     }
 
-    /// A heartbeat says that its sender is unfit to lead. That is news if the sender has led until now.
-    pub(super) fn resign(&mut self, message: &Message) -> bool {
+    /// A proposer says that it cannot lead. That is news if it has led until now.
+    pub(super) fn resign(&mut self, message: &Message, why: &str) -> bool {
         let (sender, leader) = (message.outline.sender, &mut self.log.leader);
         let ballot = leader.ballot;
         let is_news = (sender.id, sender.incarnation) == (ballot.proposer(), ballot.incarnation())
             && message.sending.sequence > leader.sequence
-            && message.outline.header.flags & flags::LEADING == 0
             && !std::mem::replace(&mut leader.has_resigned, true);
-        is_news
-            && self.change_leader(
-                message,
-                "resigns",
-                format!("ballot {ballot}, and lets another proposer lead"),
-            )
+        is_news && self.change_leader(message, "resigns", format!("ballot {ballot}, {why}"))
     }
 
     fn change_leader(&mut self, message: &Message, verb: &'static str, text: String) -> bool {
@@ -123,7 +122,7 @@ impl Interpreter<'_> {
 
 /// A fence is the ballot of an acceptor, not of a proposer.
 fn fence_text(fence: Ballot) -> String {
-    format!("round {} to A{}, which needs that to join", fence.round(), fence.proposer())
+    format!("A{}, which is joining, to refuse older ballots (round {})", fence.proposer(), fence.round())
 }
 
 fn promise_text(log: &Log, body: &Phase1b, runs: &[Run]) -> String {

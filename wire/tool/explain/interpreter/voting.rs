@@ -56,8 +56,8 @@ impl Interpreter<'_> {
         let mut is_shown = !accepted.is_empty();
         for instances in accepted {
             let last = self.log.batch(instances.until - 1, ballot);
-            let is_piece = last.is_some_and(|batch| batch.contents.piece_of.is_some());
-            self.lines.add(message.line(receiver, Step::Accepted { instances, ballot, is_piece }));
+            let is_open = last.is_some_and(|batch| batch.contents.is_open);
+            self.lines.add(message.line(receiver, Step::Accepted { instances, ballot, is_open }));
         }
         for decision in decisions {
             is_shown |= self.decide(message, decision);
@@ -77,9 +77,12 @@ impl Interpreter<'_> {
 
     fn decide(&mut self, message: &Message, Decision { instance, ballot, evidence }: Decision) -> bool {
         let is_wanted = match &evidence {
-            Evidence::Votes { majority, .. } => {
-                self.wants(message, majority.voters.iter().copied(), instance, ballot)
-            }
+            Evidence::Votes { majority, .. } => self.wants(
+                message,
+                majority.iter().flat_map(|majority| &majority.voters).copied(),
+                instance,
+                ballot,
+            ),
             Evidence::Watermark { leader } => self.wants(message, [*leader], instance, ballot),
         };
         if is_wanted {
