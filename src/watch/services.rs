@@ -11,7 +11,7 @@ use paxos_engine::signals::spawn_thread;
 use std::thread::JoinHandle;
 
 /// The pause after a read that has failed.
-const RETRY: Nanos = 30_000 * MS;
+const RETRY: Nanos = 10_000 * MS;
 
 /// Reads on a thread of its own. That can take seconds, in which scrapers must get their answers.
 #[derive(Default)]

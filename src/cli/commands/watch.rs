@@ -30,8 +30,8 @@ pub struct StatusArgs {
     /// Configuration file of the cluster
     conf: PathBuf,
     /// How long to listen, as in `3s`; by default a bit longer than two periods of `status` in the
-    /// configuration. A shorter time is extended to that if it finds a problem. With many clients and
-    /// learners it may take up to twice as long
+    /// configuration. A shorter time is extended to that unless all is well by then. With many clients
+    /// and learners it may take up to twice as long
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
     /// Print one JSON object instead of a table

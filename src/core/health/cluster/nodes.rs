@@ -70,7 +70,7 @@ impl ClusterView {
             };
         }
         if tolerance.services.is_empty() && self.retention(now).is_some_and(|saves| saves.replicas > 0) {
-            text += "; no replica is heard";
+            text += "; no replica answers";
         }
         text
     }

@@ -7,7 +7,8 @@ use super::ClusterView;
 use crate::health::process::ObservedProcess;
 use crate::protocol::Nanos;
 use alloc::collections::BTreeMap;
-use wire::{Role, ServiceName};
+use alloc::vec::Vec;
+use wire::{Role, ServiceName, level};
 
 /// The service of each replica that has saved, by the replica's id.
 pub type ReplicaServices = BTreeMap<u16, ServiceName>;
@@ -36,7 +37,8 @@ impl ClusterView {
             (self.services.records, self.services.changed, self.services.is_current) = (records, now, false);
         }
         let (_, count) = records?;
-        let running = || self.live(Role::Learner, now).filter_map(|one| Some((one, saved_service(one)?)));
+        let running =
+            || self.live(Role::Learner, now).filter_map(|one| Some((one, self.saved_service_of(one)?)));
         let heard: ReplicaServices = running().map(|(one, name)| (one.sender.id, name)).collect();
         // A replica that was killed just before its release still seems to run.
         let is_confirmed = running().all(|(one, _)| one.last.at > self.services.changed);
@@ -51,8 +53,12 @@ impl ClusterView {
             return Some(ServiceQuery(services.changed));
         }
         // Nobody misses the replicas of a service that was released.
-        let is_released = |name| services.replicas.values().all(|recorded| *recorded != name);
-        self.observed.retain(|_, one| !(one.is_silent(now) && saved_service(one).is_some_and(is_released)));
+        let is_released = |name| self.services.replicas.values().all(|recorded| *recorded != name);
+        let silent = self.of_role(Role::Learner).filter(|one| one.is_silent(now));
+        let released = silent.filter(|one| self.saved_service_of(one).is_some_and(is_released));
+        for key in released.map(ObservedProcess::key).collect::<Vec<_>>() {
+            self.observed.remove(&key);
+        }
         None
     }
 
@@ -62,12 +68,19 @@ impl ClusterView {
             (self.services.replicas, self.services.is_current) = (replicas, true);
         }
     }
-}
 
-/// The service of a replica that has saved. The log has no record of any other replica.
-fn saved_service(process: &ObservedProcess) -> Option<ServiceName> {
-    let replica = process.replica.as_ref().filter(|replica| replica.report.saved.log != 0)?;
-    Some(replica.service_facts().0)
+    /// The service of this process's replica. A replica names it only once it has learned the log's level, so
+    /// one that is starting has none yet.
+    pub(super) fn service_of(&self, process: &ObservedProcess) -> Option<ServiceName> {
+        let has_names = self.retention.is_some_and(|(_, retention)| retention.level >= level::MEMBERS);
+        let replica = process.replica.as_ref().filter(|replica| replica.service.is_some() || !has_names)?;
+        Some(replica.service_facts().0)
+    }
+
+    /// The same for a replica that has saved. The log has no record of any other replica.
+    fn saved_service_of(&self, process: &ObservedProcess) -> Option<ServiceName> {
+        process.replica.as_ref().filter(|replica| replica.report.saved.log != 0).and(self.service_of(process))
+    }
 }
 
 #[cfg(test)]
@@ -76,7 +89,6 @@ mod tests {
     use crate::health::scene::{ID, LOG, S, Scene};
     use alloc::format;
     use alloc::string::String;
-    use alloc::vec::Vec;
     use wire::{ProcessId, ReplicaReport, Retention, ServiceReport};
     use zerocopy::FromZeros;
 
@@ -157,8 +169,22 @@ mod tests {
     }
 
     #[test]
+    fn a_replica_that_restarts_is_not_taken_for_a_service_without_a_name() {
+        let mut scene = Scene::healthy();
+        start(&mut scene, 1, "orders");
+        assert_eq!([record(&mut scene, 1), record(&mut scene, 1)], [None; 2]);
+        scene.silence(scene.key(Role::Learner, 1));
+        scene.join((Role::Learner, 1, 99), |_| ());
+        scene.replica(1, |report| report.is_ready = 0);
+        scene.pass(5 * S);
+        record(&mut scene, 1);
+        assert_eq!(down(&scene), ["orders"]);
+    }
+
+    #[test]
     fn a_replica_that_never_saves_hides_no_recorded_one() {
         let mut scene = Scene::healthy();
+        start(&mut scene, 1, "cache");
         scene.replica(1, |report| report.saved = FromZeros::new_zeroed());
         assert!(record(&mut scene, 1).is_some());
     }
