@@ -53,6 +53,23 @@ groups:
             Start its replicas, or read their logs if they run. If the service is retired for good,
             run `paxos release`.
 
+      # A replica in a crash loop restarts the delay of the rule above. This one counts the steps of
+      # 15 s in which the service was down, if it has gone down at least three times.
+      - alert: PaxosServiceUnstable
+        expr: >-
+          sum_over_time((
+            max by (job, cluster, namespace, app, service, exported_service) (paxos_service_failure_tolerance) < bool 0
+          )[15m:15s]) > 16
+          and changes((
+            max by (job, cluster, namespace, app, service, exported_service) (paxos_service_failure_tolerance) < bool 0
+          )[15m:15s]) >= 5
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The service {{ or $labels.exported_service $labels.service "without a name" }} keeps going down
+            in the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
+          description: Read the logs of its replicas. If a log just breaks off, check the memory of its host.
+
       - alert: PaxosNoReplica
         expr: min by (job, cluster, namespace, app, service) (paxos_problem{kind="no-replica"}) > 0
         for: 90s

@@ -138,6 +138,13 @@ class Rules(unittest.TestCase):
         inputs += [series("paxos_process_failures_total", "0x26 _ 0x10", kind="learner")]
         self.check(inputs, expect_no_alert_until(40))
 
+    def test_a_service_in_a_crash_loop_pages_but_not_one_that_is_deployed_three_times(self):
+        name = "paxos_service_failure_tolerance"
+        looping = series(name, "0x5 " + "-1 0 " * 10 + "0x15", service="orders")
+        self.check([self.MONITORED, looping], expect_alerts(16, "PaxosServiceUnstable"), expect_alerts(35))
+        deployed = series(name, "0x5 " + "-1 0 0 " * 3 + "0x15", service="orders")
+        self.check([self.MONITORED, deployed], expect_no_alert_until(30))
+
     def test_elections_warn_while_they_go_on(self):
         elections = series("paxos_elections_total", "0x30 1+1x19 20x20")
         warning = [expect_alerts(minute, "PaxosFrequentElections") for minute in (40, 55)]
