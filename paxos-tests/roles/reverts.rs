@@ -184,6 +184,47 @@ fn nobody_stops_for_a_deposed_leader_in_a_minority() {
 }
 
 #[test]
+fn nobody_stops_for_a_majority_that_has_missed_the_end_of_a_change_of_members() {
+    // Node 1 and the new host of node 3 decide in the next epoch. Then node 2 leads with the former host.
+    sweep(4, |seed| {
+        format!(
+            "{} {QUICK} {THREE} node 3 is replaced; expect the members changed within 2s; node 3 joins; \
+             wait for 2a at most 1s; pass 1ms; acceptor 2 hears no members; proposer 2 hears no members; \
+             crash acceptor 3; pass 2s; client 31 submits 5 values; pass 1s; crash acceptor 1; crash acceptor 3; \
+             heal; {} the other host of node 3 starts; pass 9s",
+            NETWORKS[seed as usize % 2],
+            ["", "learner 20 hears no members;"][seed as usize / 2 % 2]
+        )
+    });
+}
+
+#[test]
+fn after_long_partitions_in_a_change_of_members_only_a_revert_stops_a_learner() {
+    let changes = [
+        "node 3 is removed;",
+        "node 4 is added; pass 50ms; node 4 joins;",
+        "node 3 is replaced; pass 50ms; node 3 joins;",
+    ];
+    let script = |seed: u64, end: &str| {
+        let cut = |node: u64| {
+            format!("proposer {node}, acceptor {node}, learner 20 are cut off; pass 6s; nobody is cut off;")
+        };
+        format!(
+            "{} {QUICK} {THREE} {SNAPSHOTS} client 33 submits 200 values at 20/s; {} pass {}ms; {} {} pass 5s; {end}",
+            NETWORKS[seed as usize % 2],
+            changes[seed as usize % 3],
+            seed * 37 % 100,
+            cut(1 + seed / 6 % 3),
+            cut(1 + seed / 18 % 3),
+        )
+    };
+    sweep(3, |seed| script(seed, "expect all delivered within 20s"));
+    let revert = format!("{REVERT} pass 12s");
+    let stops_once = |world: &World| assert_eq!(stops(world, Role::Learner).len(), 1);
+    sweep_and(2, |seed| script(seed, &revert), stops_once);
+}
+
+#[test]
 fn nobody_stops_for_late_packets_of_a_deposed_leader() {
     let faults = "hold all from proposer 1 to learner 20; hold all from proposer 1 to client 31; pass 1s; \
                   crash proposer 1; pass 2s; crash proposer 2; pass 3s; replay 20%; release; pass 5s; \

@@ -161,7 +161,11 @@ impl Learner {
             return self.former.end_doubt();
         };
         if watermark.ballot.get().epoch() < self.learned.epoch() {
-            if self.former.is_set_back(now, watermark, since, self.setup.suspect) {
+            // A healthy leader of the previous epoch waits there, which shows even if no list gets through.
+            let is_at_seal = self.members().is_some_and(|list| list.begins == watermark.decided_until.get());
+            if is_at_seal {
+                self.former.end_doubt();
+            } else if self.former.is_set_back(now, watermark, since, self.setup.suspect) {
                 out.stop(Stop::SetBack);
             }
             return;

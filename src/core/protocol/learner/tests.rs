@@ -245,12 +245,16 @@ fn a_leader_of_an_earlier_epoch_stops_a_learner_only_if_its_log_has_no_seal() {
     let seal = wire::MemberList { version: 2, ends: Some(5), ..first.clone() }.to_bytes().unwrap();
     let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: FIRST.incarnation() };
     let watermark = Watermark { ballot: FIRST.into(), decided_until: 5.into(), proposed_until: 5.into() };
-    for (acceptors, top, shows_seal, stop) in
-        [(2, 5, false, Some(Stop::SetBack)), (2, 5, true, None), (2, 6, false, None), (1, 5, false, None)]
-    {
+    for (begins, acceptors, top, shows_seal, stop) in [
+        (7, 2, 5, false, Some(Stop::SetBack)),
+        (5, 2, 5, false, None),
+        (7, 2, 5, true, None),
+        (7, 2, 6, false, None),
+        (7, 1, 5, false, None),
+    ] {
         let mut learner = learner(Position::START);
         (0..9).for_each(|instance| _ = decide(&mut learner, instance, FIRST, &[]));
-        learner.role.learned.adopt(wire::MemberList { version: 3, epoch: 1, begins: 5, ..first.clone() });
+        learner.role.learned.adopt(wire::MemberList { version: 5, epoch: 2, begins, ..first.clone() });
         let heartbeat =
             JoinAnswer { ballot: FIRST.into(), life: 1.into(), top: top.into(), ..JoinAnswer::new_zeroed() };
         for _ in 0..16 {
@@ -263,6 +267,6 @@ fn a_leader_of_an_earlier_epoch_stops_a_learner_only_if_its_log_has_no_seal() {
                 learner.hears(leader, 0, &wire::Members::new_zeroed(), seal.as_bytes());
             }
         }
-        assert_eq!(learner.out.stopping(), stop, "{acceptors} {top} {shows_seal}");
+        assert_eq!(learner.out.stopping(), stop, "{begins} {acceptors} {top} {shows_seal}");
     }
 }
