@@ -84,6 +84,19 @@ class Checksums(unittest.TestCase):
         self.assertEqual(resume(self.near, lost, lost["checksum"]).refusal(), (410, "other-order"))
         self.assertEqual(resume(self.near, lost, "none").status, 200)
 
+    def test_a_gateway_that_has_missed_a_revert_does_not_take_lost_values_for_the_present(self):
+        self.restart(shutil.copytree)
+        post(self.near, *(f"lost {number}" for number in range(20)))
+        self.assertEqual(request(self.far, "/v1/values?last=1&until=now").lines()[0]["value"], "lost 19")
+        with self.cluster.paused(2):
+            self.revert()
+
+        def newest():
+            response = request(self.far, "/v1/values?last=1&until=now")
+            return response.status == 200 and response.lines()
+
+        self.assertEqual(until("the gateway answers", newest)[0]["value"], "new 11")
+
     def test_a_reader_goes_on_across_a_restart(self):
         reader = remote.Remote(f"http://127.0.0.1:{self.near}", timeout=LONG).values()
         self.assertEqual(next(reader).bytes, b"before")

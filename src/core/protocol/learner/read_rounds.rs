@@ -40,6 +40,8 @@ pub(super) struct ReadRounds {
 struct Round {
     quorum: ReadQuorum,
     began: Nanos,
+    /// The learner had delivered the instances below by then. Only voters whose disks went back lack them.
+    seen_until: u64,
 }
 
 /// Where a voter was last heard.
@@ -96,7 +98,10 @@ impl Learner {
 
     fn end_rounds(&mut self, now: Nanos, out: &Outbox) {
         let reads = &mut self.reads;
-        let is_reached = |round: &Round| round.quorum.is_reached(&self.learned, self.setup.continues);
+        let is_reached = |round: &Round| {
+            round.quorum.is_reached(&self.learned, self.setup.continues)
+                && round.quorum.index() >= Some(round.seen_until)
+        };
         if let Some(last) = reads.rounds.iter().rposition(is_reached) {
             reads.confirmed_until = reads.rounds[last].quorum.reads_until();
             reads.rto.measured(now - reads.rounds[last].began);
@@ -124,7 +129,7 @@ impl Learner {
         if log.log_id() != 0 && reads.waiting.end > reads.asked_until() && reads.rounds.len() < READ_ROUNDS {
             let asker = self.setup.me.incarnation;
             let quorum = ReadQuorum::new(log.log_id(), log.voters(), asker, reads.waiting.end);
-            reads.rounds.push_back(Round { quorum, began: now });
+            reads.rounds.push_back(Round { quorum, began: now, seen_until: log.delivered_until() });
         } else if reads.rounds.is_empty() {
             return out.disarm(TIMER);
         } else if now >= reads.repeats_at {
