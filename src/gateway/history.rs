@@ -140,6 +140,12 @@ fn refusal(learner: &Learner, error: Error) -> Problem {
             "trimmed",
             "the cluster no longer keeps the values that come next; `from=oldest` begins with those that it has",
         ),
+        _ if learner.is_set_back() => Problem::new(
+            StatusCode::GONE,
+            "other-order",
+            "the cluster's log lacks the value that this reader got last, as if the acceptors' disks went back to \
+             snapshots, or the checksum belongs to another position; `from=oldest` begins with the values that it has",
+        ),
         Some(FailureKind::OtherOrder) => Problem::new(StatusCode::GONE, "other-order", error),
         _ => error.into(),
     }

@@ -11,6 +11,10 @@ use std::net::SocketAddr;
 use std::time::Duration;
 use wire::Agreement;
 
+/// What to do with a replica whose commands were lost when disks went back.
+const REJOIN: &str = "To rejoin, start with an empty directory and state. If the log is trimmed or migrated, that \
+                      needs a peer whose state has lost nothing, or else the restore of a backup";
+
 /// Warns of troubles that begin, and with which the replica goes on.
 pub fn log_changes(id: u16, before: Status, now: Status) {
     if now.agreement == Agreement::Disputed && before.agreement != now.agreement {
@@ -71,17 +75,17 @@ pub fn explain(stop: Stop, is_new: bool, saver: &Saver, refusals: &BTreeMap<Sock
         ),
         Stop::Misplaced { position, place: Place::Future } => format!(
             "the state continues at {position}, beyond the end of the log. Keep it, and check whether the acceptors \
-             were started from old copies of their data"
+             were started from old copies of their data. {REJOIN}"
         ),
         Stop::Misplaced { position, .. } => format!(
             "the state continues at {position}, in a log that this cluster does not continue. Either the \
              configuration names another cluster, or the acceptors have lost their data. Keep the state; \
              to start over, use another directory"
         ),
-        Stop::SetBack => "the state holds commands that the cluster's log lacks, as if the acceptors' disks went back to \
-             snapshots. Keep this state: it may be the last copy of those commands. To rejoin, start with an empty \
-             directory and state"
-            .into(),
+        Stop::SetBack => format!(
+            "the state holds commands that the cluster's log lacks, as if the acceptors' disks went back to \
+             snapshots. Keep this state: it may be the last copy of those commands. {REJOIN}"
+        ),
         _ => return Failure::of_stop(stop, stop.to_string()),
     };
     let hint = match stop {
