@@ -31,6 +31,16 @@ impl ClusterJudge<'_> {
         };
         let disputed = those(|replica| replica.agreement() == Agreement::Disputed);
         if !disputed.is_empty() {
+            let unready =
+                those(|replica| replica.agreement() == Agreement::Disputed && replica.report.is_ready == 0);
+            let rollback = match unready.is_empty() {
+                true => String::new(),
+                false => format!(
+                    "if a deploy waits for {} to become ready, roll that release back first. If the replicas still \
+                     differ then, ",
+                    self.labels(unready)
+                ),
+            };
             self.findings.problem(
                 "replicas-differ",
                 format!(
@@ -38,10 +48,10 @@ impl ClusterJudge<'_> {
                     self.labels(disputed)
                 ),
                 format!(
-                    "they still answer, so stop their callers, and make the state machine deterministic. Leave one \
-                     replica running, stop all others, and wait {} s. Only then start them with empty directories \
-                     (on a node, empty only the folder `replica`). One that starts sooner replays the log, and may \
-                     outvote the state that you keep",
+                    "{rollback}stop their callers, because they still answer, and make the state machine \
+                     deterministic. Leave one replica running, stop all others, and wait {} s. Only then start them \
+                     with empty directories (on a node, empty only the folder `replica`). One that starts sooner \
+                     replays the log, and may outvote the state that you keep",
                     DISPUTE_LIFE / (1000 * MS)
                 ),
             );
@@ -135,6 +145,19 @@ mod tests {
             scene.told("replica-diverged").0.contains("L2") && scene.told("replicas-differ").0.contains("L1")
         );
         assert_eq!(scene.warnings(), ["no-cluster-time"]);
+    }
+
+    #[test]
+    fn a_dispute_that_holds_a_deploy_back_asks_for_a_rollback_first() {
+        for (is_ready, advice) in [(0, "if a deploy waits for L2 to"), (1, "stop their callers")] {
+            let mut scene = Scene::healthy();
+            for (id, is_ready) in [(1, 1), (2, is_ready)] {
+                scene.replica(id, |report| {
+                    (report.agreement, report.is_ready) = (Agreement::Disputed as u8, is_ready)
+                });
+            }
+            assert!(scene.told("replicas-differ").1.starts_with(advice));
+        }
     }
 
     #[test]
