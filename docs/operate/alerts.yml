@@ -150,11 +150,13 @@ groups:
             {{ .Labels.kind }}{{ end }}.
           description: Run `paxos status` on the exporter's host, and follow its remedy.
 
-      # A rolling restart takes about two elections.
+      # A rolling restart takes about two elections. Prometheus overestimates the increase of a new
+      # series, and the delay lets that pass.
       - alert: PaxosFrequentElections
         expr: >-
           max by (job, cluster, namespace, app, service) (increase(paxos_elections_total[30m])) > 8
           and max by (job, cluster, namespace, app, service) (increase(paxos_elections_total[10m])) > 0
+        for: 90s
         labels: {severity: warning}
         annotations:
           summary: >-

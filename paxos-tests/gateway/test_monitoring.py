@@ -147,8 +147,11 @@ class Rules(unittest.TestCase):
 
     def test_elections_warn_while_they_go_on(self):
         elections = series("paxos_elections_total", "0x30 1+1x19 20x20")
-        warning = [expect_alerts(minute, "PaxosFrequentElections") for minute in (40, 55)]
+        warning = [expect_alerts(minute, "PaxosFrequentElections") for minute in (41, 55)]
         self.check([self.MONITORED, elections], expect_no_alert_until(37), *warning, expect_alerts(61))
+
+    def test_a_few_elections_right_after_the_first_scrape_are_no_warning(self):
+        self.check([self.MONITORED, series("paxos_elections_total", "0 6x15")], expect_no_alert_until(15))
 
     def test_a_failure_warns_for_an_hour_even_across_a_restart_of_the_exporter(self):
         failures = series("paxos_process_failures_total", "0 0 1x9 0x68", kind="learner")
