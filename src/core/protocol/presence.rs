@@ -44,6 +44,7 @@ const DOUBLINGS: u32 = 3;
 /// While answers come too late to count, the pause doubles up to this many times more. The questions may be
 /// what fills the path's queue.
 const LATE_DOUBLINGS: u32 = 3;
+const LATE_PAUSE_MAX: Nanos = AGAIN << (DOUBLINGS + LATE_DOUBLINGS);
 /// A late answer is recognized for this many times [`Presence::number_time`].
 const LATE_NUMBERS: u64 = 16;
 /// How often a start is asked that says no more, half of the times through its group. Its address may be
@@ -122,8 +123,10 @@ struct Asked {
 impl Asked {
     /// When the next one is due.
     fn next(&self, again: Nanos) -> Nanos {
-        let pause = |doublings: u32| again << (doublings.min(DOUBLINGS) + self.backoff);
-        self.times.checked_sub(1).map_or(0, |doublings| self.last + pause(doublings))
+        let Some(doublings) = self.times.checked_sub(1) else { return 0 };
+        let pause = again << doublings.min(DOUBLINGS);
+        // The guests of a crowd pause that long anyway.
+        self.last + (pause << self.backoff).min(LATE_PAUSE_MAX).max(pause)
     }
 
     /// Another question leaves.
