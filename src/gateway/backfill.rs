@@ -60,12 +60,12 @@ fn fetch(
     scan(feed, learner, until, is_wanted, |value, checksum| {
         let event = Event::of(value, checksum);
         begin.get_or_insert(value.position);
-        bytes += event.size;
+        bytes += event.size();
         events.push_back(event);
         while bytes > most
             && let Some(oldest) = events.pop_front()
         {
-            (bytes, begin) = (bytes - oldest.size, Some(oldest.decision.position.next()));
+            (bytes, begin) = (bytes - oldest.size(), Some(oldest.decision.position.next()));
         }
         ControlFlow::Continue(())
     })?;

@@ -2,6 +2,7 @@
 
 use paxos_broadcast::{Codec, Error, Learner, Position, Value};
 use std::io::Write;
+use std::num::NonZeroU64;
 use std::time::Duration;
 use twox_hash::XxHash3_64;
 
@@ -35,15 +36,16 @@ pub struct Decision {
 /// The first reader formats a value. Formatting all of them would be slower than the cluster decides them.
 pub struct Event {
     pub decision: Decision,
-    /// That of its batch, by which a reader that resumes notices another history.
-    pub checksum: Option<u64>,
-    /// The memory that it takes once it is formatted, so that readers never push values out of the cache.
-    pub size: usize,
+    checksum: Option<NonZeroU64>,
+    size: u32,
     /// The value's bytes, and later a server-sent event whose data is the JSON line.
     content: Box<[u8]>,
     /// Where the JSON line begins. It is 0 until the value is formatted.
-    line_start: usize,
+    line_start: u32,
 }
+
+// Each further byte would leave room for fewer recent values.
+const _: () = assert!(size_of::<Event>() <= 80);
 
 impl Decision {
     pub fn of(value: &Value<'_>) -> Decision {
@@ -67,8 +69,19 @@ impl Event {
             Codec::Json => str::from_utf8(command).map_or(0, |_| json_length(command)),
             _ => BINARY_GROWTH * command.len(),
         });
-        let size = size_of::<Event>() + FRAME + json_length(value.bytes) + command;
+        let size = (size_of::<Event>() + FRAME + json_length(value.bytes) + command) as u32; // a few MiB at most
+        let checksum = checksum.and_then(NonZeroU64::new);
         Event { decision: Decision::of(value), checksum, size, content: value.bytes.into(), line_start: 0 }
+    }
+
+    /// That of its batch, by which a reader that resumes notices another history.
+    pub fn checksum(&self) -> Option<u64> {
+        self.checksum.map(NonZeroU64::get)
+    }
+
+    /// The memory that it takes once it is formatted, so that readers never push values out of the cache.
+    pub fn size(&self) -> usize {
+        self.size as usize
     }
 
     pub fn text(&mut self, format: Format) -> &[u8] {
@@ -77,16 +90,16 @@ impl Event {
         }
         match format {
             Format::Events => &self.content,
-            Format::Lines => &self.content[self.line_start..self.content.len() - 1],
+            Format::Lines => &self.content[self.line_start as usize..self.content.len() - 1],
         }
     }
 
     fn format(&mut self) {
         let Decision { position, origin: (client, sequence), session, .. } = self.decision;
         let value = Value { position, client, session, sequence, bytes: &self.content };
-        let mut text = Vec::with_capacity(self.size);
+        let mut text = Vec::with_capacity(self.size());
         write!(text, "id: {position}\ndata: ").expect("a vector takes everything");
-        self.line_start = text.len();
+        self.line_start = text.len() as u32;
         value.write_json(&mut text);
         if let Some(json) = hidden_command(&value).map(Codec::json_of)
             && let Ok(command) = str::from_utf8(&json)
@@ -174,7 +187,7 @@ mod tests {
             let line = String::from_utf8(event.text(Format::Lines).into()).unwrap();
             assert_eq!(line.matches(['\n', '\u{85}', '\u{2028}', '\u{2029}']).count(), 1);
             assert_eq!(serde_json::from_str::<serde_json::Value>(&line).unwrap()["value"], text);
-            assert!(event.text(Format::Events).len() < event.size, "{piece:?}");
+            assert!(event.text(Format::Events).len() < event.size(), "{piece:?}");
         }
     }
 }

@@ -80,7 +80,7 @@ impl Cursor {
     /// Appends as much of the next value as the chunk holds, and returns whether that was all of it.
     /// `None`: the reader has a part of another value, so its response cannot continue.
     pub fn take(&mut self, event: &mut Event, chunk: &mut Vec<u8>) -> Option<bool> {
-        let (next, checksum) = (event.decision.position, event.checksum);
+        let (next, checksum) = (event.decision.position, event.checksum());
         let (position, mut sent) = self.partial.unwrap_or((next, 0));
         if self.gets_checksums
             && let Some(checksum) = checksum.filter(|_| sent == 0 && !self.has_seen_batch_of(next))
@@ -137,7 +137,7 @@ impl Cursor {
 
 impl Boundary {
     fn after(event: &Event) -> Boundary {
-        Boundary { position: event.decision.position.next(), checksum: event.checksum }
+        Boundary { position: event.decision.position.next(), checksum: event.checksum() }
     }
 }
 
@@ -149,7 +149,7 @@ impl RecentValues {
     }
 
     pub fn push(&mut self, event: Event) {
-        self.bytes += event.size;
+        self.bytes += event.size();
         self.events.push_back(event);
         self.evict();
     }
@@ -162,7 +162,7 @@ impl RecentValues {
         self.first -= events.len() as u64;
         self.begin = Some(Boundary { position: stretch.start, checksum: None });
         for event in events.into_iter().rev() {
-            self.bytes += event.size;
+            self.bytes += event.size();
             self.events.push_front(event);
         }
         self.evict();
@@ -252,7 +252,7 @@ impl RecentValues {
         while self.bytes > RECENT
             && let Some(oldest) = self.events.pop_front()
         {
-            self.bytes -= oldest.size;
+            self.bytes -= oldest.size();
             (self.first, self.begin) = (self.first + 1, Some(Boundary::after(&oldest)));
         }
     }
