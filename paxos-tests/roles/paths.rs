@@ -75,6 +75,16 @@ fn a_policer_that_drops_most_copies_of_each_proposal_is_not_flooded() {
 }
 
 #[test]
+fn a_short_outage_is_not_taken_for_a_policer() {
+    sweep(3, |_| {
+        "suspicion after 400ms; leaders propose 256 instances ahead; 2 acceptors; 1 proposers; 1 learners; \
+         client 2 submits 1 value; expect all delivered within 9s; pass 1s; client 3 submits 400 values of 1200 bytes; \
+         acceptors hear no 2a; pass 200ms; heal; client 4 submits 1 value; expect all delivered within 280ms"
+            .into()
+    });
+}
+
+#[test]
 fn a_nearby_node_catches_up_at_the_pace_of_a_policer() {
     run(&format!(
         "{}; crash acceptor 3; {}; expect clients done within 9s; links carry 20 Mbit/s behind a policer; \

@@ -122,6 +122,9 @@ impl Proposer {
             true => out.host().copies,
             false => self.acceptors.set.len(),
         };
+        if now >= progress + STALL {
+            self.leader.sender.path.note_stall(now, progress, length * copies);
+        }
         // Where answers have lately been late and not lost, the copies of several probes would fill the queue.
         let is_slow = self.leader.sender.path.has_many_copies() && self.leader.sender.rto.was_early();
         let count = if is_slow { 1 } else { self.leader.sender.path.probes(length) };

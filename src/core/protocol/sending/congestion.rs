@@ -463,6 +463,11 @@ impl Controller {
         self.window = self.floor();
     }
 
+    /// See [`Policer::note_stall`].
+    pub fn note_stall(&mut self, now: Nanos, progress: Nanos, probe_bytes: usize) {
+        self.policer.note_stall(now, progress, probe_bytes);
+    }
+
     /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
     /// cut the runs ever shorter, as in TCP's silly window syndrome. A short queue cannot take such a run.
     #[inline]

@@ -7,6 +7,7 @@
 use super::SECOND;
 use crate::limits::MS;
 use crate::protocol::Nanos;
+use crate::protocol::sending::rto::PROBE_PACKETS;
 
 /// The loss is judged in periods with at least this length, and so many round trips.
 const PERIOD: Nanos = 100 * MS;
@@ -18,6 +19,8 @@ const PACED_PACKETS: u64 = 32;
 const PERIOD_MAX: Nanos = 2 * SECOND;
 /// The lowest pace, in packets per second.
 const PACKETS_MIN: u64 = 64;
+/// The longest probe that any policer lets through. That is one jumbo packet.
+const SHORT_PROBE: usize = 9216;
 /// Random loss takes at most half of all packets. If two periods in a row lose this percentage, it is a flood.
 const FLOOD_PERCENT: u64 = 75;
 /// So many repeats with hardly a new packet end a period early.
@@ -101,12 +104,14 @@ pub struct Policer {
     since: Nanos,
     state: State,
     next_trial: Nanos,
+    /// The packets that have left since the last timeout of a stall.
+    since_timeout: usize,
 }
 
 impl Policer {
     /// So many bytes count as one `packet` in every bound.
     pub fn new(packet: u64) -> Policer {
-        Policer { packet, period: Period::default(), since: 0, state: FREE, next_trial: 0 }
+        Policer { packet, period: Period::default(), since: 0, state: FREE, next_trial: 0, since_timeout: 0 }
     }
 
     /// Fewer bytes count as a `packet` if each leaves in many copies. The lowest pace would else flood a slow link.
@@ -141,6 +146,20 @@ impl Policer {
     pub fn count_sent(&mut self, length: u64, is_repeat: bool) {
         self.period.bytes += length;
         self.period.repeated_bytes += if is_repeat { length } else { 0 };
+        self.since_timeout += 1;
+    }
+
+    /// Another timeout has passed, and nothing has arrived since `progress`. All copies of a probe take
+    /// `probe_bytes` on the link. A policer lets short probes through. So if nothing else has left, the path
+    /// is down, and what it has lost says nothing about its rate.
+    pub fn note_stall(&mut self, now: Nanos, progress: Nanos, probe_bytes: usize) {
+        if core::mem::take(&mut self.since_timeout) > PROBE_PACKETS || probe_bytes > SHORT_PROBE {
+            return;
+        }
+        self.period = Period { began: now, overdue: self.period.overdue, ..Period::default() };
+        if self.rate().is_none() || self.since > progress {
+            (self.state, self.since) = (FREE, now);
+        }
     }
 
     /// Whether the period has shown enough, or has lasted too long.
