@@ -69,6 +69,8 @@ fn waits_end_with_readiness_a_state_leadership_and_failure() {
     replicas[0].wait_ready(PATIENCE).unwrap();
     pollster::block_on(replicas[1].wait_ready_async()).unwrap();
     nodes[0].wait_leadership(true, PATIENCE).unwrap();
+    // Node 2 may have led before, and learns of its successor a moment later.
+    nodes[1].wait_leadership(false, PATIENCE).unwrap();
     let brief = Duration::from_millis(250);
     assert_eq!(nodes[1].wait_leadership(true, Duration::ZERO), Err(Error::TimedOut));
     assert_eq!(replicas[1].wait_failure(Duration::ZERO), Err(Error::TimedOut));
