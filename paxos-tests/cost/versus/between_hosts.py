@@ -24,7 +24,7 @@ ROLES = [("acceptor", 1), ("acceptor", 2), ("acceptor", 3), ("proposer", 1), ("p
 ROLES += [("learner", 1), ("learner", 2), ("client", 1), ("client", 2)]
 LOSS_TIMEOUT, IDLE_SECONDS, DISTANT_VALUES = 60, 2, 15_000
 # The path to a distant learner, in seconds and bytes.
-ROUND_TRIP, LINK_RATE, QUEUES = 0.06, 100e6 / 8, (400_000, 500_000, 600_000, 750_000)
+ROUND_TRIP, LINK_RATE, QUEUE = 0.08, 100e6 / 8, 600_000
 MEMORY, PACKETS_SENT = r"VmRSS:\s*(\d+)", r"eth0:(?:\s*\d+\s){9}\s*(\d+)"
 
 
@@ -93,35 +93,37 @@ def configuration(transport: str, first_port: int) -> str:
 def distant_learner(stack: contextlib.ExitStack) -> Round:
     """A new learner reads the log of one node, over a path without random loss.
 
-    The queue holds about one round trip, so a growing window overflows it once. Its size changes with
-    each round, because the effect depends on where the overflow falls.
+    The queue holds less than a round trip, so a growing window overflows it once. Only the second half
+    of the log counts, or a quick start would hide the rate after the overflow.
     """
     lab = stack.enter_context(Lab())
     reader, *free_hosts = [lab.host() for _ in range(3)]
     router = stack.enter_context(contextlib.closing(Router(lab.hosts, Shape(ROUND_TRIP / 2))))
-    log, queues, ids = values("far", DISTANT_VALUES, 1000), itertools.cycle(QUEUES), itertools.count(10)
+    log, ids = values("far", DISTANT_VALUES, 1000), itertools.count(10)
 
     @functools.cache
-    def node_of(build: Build) -> tuple[Host, Path]:
+    def node_of(build: Build) -> Path:
+        """Starts a node with the log, and returns its configuration."""
         host = free_hosts.pop()
         conf = lab.dir / host.name / "paxos.conf"
         start_nodes(build, [host], conf)
         host.submit(conf, log, build.programs / "paxos")
-        return host, conf
+        router.reshape(host, Shape(ROUND_TRIP / 2, LINK_RATE, QUEUE))
+        return conf
 
-    def measure(queue: int, build: Build) -> float:
-        host, conf = node_of(build)
-        router.reshape(host, Shape(ROUND_TRIP / 2, LINK_RATE, queue))
-        begun = time.monotonic()
+    def measure(build: Build) -> float:
+        conf = node_of(build)
         learner = reader.start("learner", next(ids), conf, program=build.programs / "paxos")
+        wait_for("the learner has half of the log", lambda: 2 * learner.out.stat().st_size >= len(log))
+        begun = time.monotonic()
         learner.prints(log)
         seconds = time.monotonic() - begun
         learner.stop()
         clear([(reader, learner)])
         router.take_traffic()  # The router would keep every packet.
-        return DISTANT_VALUES / seconds
+        return DISTANT_VALUES / 2 / seconds
 
-    return lambda builds: in_turn(functools.partial(measure, next(queues)))(builds)
+    return in_turn(measure)
 
 
 def idle(stack: contextlib.ExitStack) -> Round:

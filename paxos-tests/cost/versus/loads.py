@@ -63,7 +63,7 @@ LOADS = [
     python("lone", "one blocking call after the other, on one processor", P50, "latency"),
     Load("failover", "`paxos bench failover`: the pause after the leader's death", 25, MILLIS, "failover"),
     Load("catch-up", "`paxos bench catch-up`: a learner is 200,000 values behind", 25, VALUES, "catch_up"),
-    Load("distant", "a new learner, 60 ms away behind 100 Mbit/s", 50, VALUES, "distant_learner"),
+    Load("distant", "a new learner, 80 ms away behind 100 Mbit/s", 50, VALUES, "distant_learner"),
     Load(
         "writes",
         "what a node writes at two calls a second: with a small state, with 1 MB, with 20,000 request ids",
