@@ -105,7 +105,7 @@ def distant_learner(stack: contextlib.ExitStack) -> Round:
     def node_of(build: Build) -> Path:
         """Starts a node with the log, and returns its configuration."""
         host = free_hosts.pop()
-        conf = lab.dir / host.name / "paxos.conf"
+        conf: Path = lab.dir / host.name / "paxos.conf"
         start_nodes(build, [host], conf)
         host.submit(conf, log, build.programs / "paxos")
         router.reshape(host, Shape(ROUND_TRIP / 2, LINK_RATE, QUEUE))
