@@ -119,6 +119,14 @@ pub mod saver {
             unreachable!("there is no snapshot")
         }
 
+        pub fn promote(&self) {
+            unreachable!("there is no snapshot")
+        }
+
+        pub fn offer_early<Asker>(&self, _: SnapshotHead, _: Asker) {
+            unreachable!("there is no snapshot")
+        }
+
         pub fn store_checksum(&self, _: Position, _: u64) {}
 
         pub fn digest(&self, _: ComparisonJob) {
