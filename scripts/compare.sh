@@ -16,8 +16,8 @@ set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../paxos-tests/lib/run.sh
 . "$here/../paxos-tests/lib/run.sh"
-# shellcheck source-path=SCRIPTDIR source=../paxos-tests/peers/start.sh
-. "$here/../paxos-tests/peers/start.sh"
+# shellcheck source-path=SCRIPTDIR source=../paxos-tests/bench/peers/start.sh
+. "$here/../paxos-tests/bench/peers/start.sh"
 
 runs=5 seconds=5 sizes='64 1024 8192 32768' in_flight=1024 data=/var/tmp only='bench paxos etcd nats'
 while (($#)); do

@@ -26,5 +26,5 @@ if [[ -z ${NATS_SERVER-} ]] && ! command -v nats-server >/dev/null; then
 fi
 nats=$(command -v "${NATS_SERVER:-nats-server}") || die "there is no $NATS_SERVER"
 "$root/scripts/start.sh" rebuild
-exec python3 -B "$root/paxos-tests/peers/fanout/main.py" --paxos "${PAXOS_BIN:-$target/release/paxos}" --nats "$nats" \
+exec python3 -B "$root/paxos-tests/bench/peers/fanout/main.py" --paxos "${PAXOS_BIN:-$target/release/paxos}" --nats "$nats" \
     --results "$root/paxos-tests/results-fanout" "$@"

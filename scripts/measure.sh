@@ -57,9 +57,9 @@ note_steal_time() {
         END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
 }
 trap note_steal_time EXIT
-section production "$suite/peers/calls.sh" --only production,stalls --rounds 11
-section simulated-disks "$suite/peers/calls.sh" --only production --disk 1000 --round-trip 200 --rounds 11
-section calls "$suite/peers/calls.sh" --only calls,idle --systems multicast,omnipaxos,openraft --at leader \
+section production "$suite/bench/peers/calls.sh" --only production,stalls --rounds 11
+section simulated-disks "$suite/bench/peers/calls.sh" --only production --disk 1000 --round-trip 200 --rounds 11
+section calls "$suite/bench/peers/calls.sh" --only calls,idle --systems multicast,omnipaxos,openraft --at leader \
     --plot "$results/calls.svg"
 
 short=(--runs 3 --duration 1 --no-raw)
@@ -75,14 +75,14 @@ if [[ $wants_all ]]; then
     section python "$target/measure/bin/python" "$suite/python/compare.py" 7
     section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
     section sqlite-batches "$target/measure/bin/python" "$suite/python/batches.py" "$target"
-    section archive env RESULTS="$results/archive" "$suite/cost/run_archive_link.sh" "$here" 40
-    section congestion "$suite/hosts/run.sh" congestion
+    section archive env RESULTS="$results/archive" "$suite/bench/run_archive_link.sh" "$here" 40
+    section congestion "$suite/namespaces/hosts/run.sh" congestion
     section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
     # The later sections use the NATS and etcd that compare.sh has unpacked.
     PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin
     section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
-    section crowd env RESULTS="$results/crowd" "$suite/system/run_crowd.sh" "$here" 1000
-    section gateway "$suite/gateway/run.sh" bench
+    section crowd env RESULTS="$results/crowd" "$suite/namespaces/run_crowd.sh" "$here" 1000
+    section gateway "$suite/processes/gateway/run.sh" bench
 fi
 for name in "${failures[@]}"; do echo "measure.sh: the section $name has failed; see $results/$name.txt" >&2; done
 ((${#failures[@]} == 0))

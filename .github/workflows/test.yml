@@ -49,7 +49,7 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: paxos-tests/hosts/run_docker.sh
+      - run: paxos-tests/release/run_docker.sh
         env:
           BUILD_IMAGE: rust:1-slim-bookworm
           BASE_IMAGE: debian:bookworm-slim

@@ -133,7 +133,7 @@ node() {
     if ((number == 1)); then
         # Where namespaces get their names is ours alone as well, so that not even a killed run leaves any behind.
         if ! mkdir -p /run/netns || ! mount -t tmpfs paxos-tests /run/netns; then skip "cannot mount over /run/netns"; fi
-        "$suite/hosts/switch.sh" br0 || skip "the kernel makes no bridge that snoops"
+        "$suite/lib/switch.sh" br0 || skip "the kernel makes no bridge that snoops"
     fi
     ip netns add "$ns"
     namespaces+=("$ns")

@@ -1,4 +1,4 @@
-//! Damage to the files of real nodes. The simulator has the whole table, in `roles/disk_faults.rs`.
+//! Damage to the files of real nodes. The simulator has the whole table, in `simulated/roles/disk_faults.rs`.
 
 use crate::cluster::{Cluster, PATIENCE, Proc};
 use crate::recovery::{Counter, path, refuses};

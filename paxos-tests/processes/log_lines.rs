@@ -108,7 +108,7 @@ fn a_node_logs_no_warning_and_nothing_about_the_learner_of_its_gateway() {
     });
 }
 
-/// A handover and a promotion wait for `suspect`, so `roles/warnings.rs` tests them in simulated time.
+/// A handover and a promotion wait for `suspect`, so `simulated/roles/warnings.rs` tests them.
 #[test]
 fn a_backup_a_restart_of_the_leader_and_its_removal_log_no_warning() {
     assert_no_warning(|| {

@@ -1,4 +1,4 @@
-"""Replays and the history of a backup, and the limits of an archive. docs/run_undo.sh replays an archive."""
+"""Replays and the history of a backup, and the limits of an archive. guides/run_undo.sh replays one."""
 
 import json
 import subprocess

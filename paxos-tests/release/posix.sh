@@ -26,10 +26,10 @@ step() {
     RESULTS=$RESULTS/$((++steps)) "$BASH" -ec "$*"
 }
 steps=0
-for scenario in "run.sh scripts $n" "run_loss.sh scripts $n 30" "system/run_per_receiver_loss.sh scripts $n 30" "run_kill_leader.sh scripts $n"; do
+for scenario in "run.sh scripts $n" "run_loss.sh scripts $n 30" "namespaces/run_per_receiver_loss.sh scripts $n 30" "run_kill_leader.sh scripts $n"; do
     step "paxos-tests/$scenario; paxos-tests/check_all.sh"
 done
-step paxos-tests/harness/run.sh run --layout nodes --workload calls --seconds 20 --faults acceptors
-step paxos-tests/harness/run.sh run --layout nodes --seconds 20 --unicast --key --faults "'power-cut:acceptor|acceptors:200-2000'" network
+step paxos-tests/namespaces/harness/run.sh run --layout nodes --workload calls --seconds 20 --faults acceptors
+step paxos-tests/namespaces/harness/run.sh run --layout nodes --seconds 20 --unicast --key --faults "'power-cut:acceptor|acceptors:200-2000'" network
 cargo test "${build[@]}" -p paxos-engine --lib
 say "the POSIX version passes the engine's tests and $steps runs of order, loss, failover and power cuts"

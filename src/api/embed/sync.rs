@@ -1,4 +1,4 @@
-//! Threads, and what they synchronize with. `paxos-tests/threads` compiles the path of a call with a
+//! Threads, and what they synchronize with. `paxos-tests/search/threads` compiles the path of a call with a
 //! scheduler's versions of these.
 
 pub use parking_lot::{Mutex as FairMutex, MutexGuard as FairGuard};

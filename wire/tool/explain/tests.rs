@@ -1,4 +1,5 @@
-//! Explanations of small runs. `paxos-tests/captures/` compares those of simulated runs with the learners' output.
+//! Explanations of small runs. `paxos-tests/simulated/captures/` compares those of simulated runs with
+//! the learners' output.
 
 use super::*;
 use crate::capture::Capture;

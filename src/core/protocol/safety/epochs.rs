@@ -21,7 +21,7 @@
 //! An acceptor that has lost its disk during a seal thus counts as lost until it has joined the new epoch.
 //!
 //! A list names its log, and a fork or a migration forgets it. So a copy of a log never leads to the members
-//! of the original. `paxos-tests/model/seal.rs` checks these rules.
+//! of the original. `paxos-tests/search/model/seal.rs` checks these rules.
 
 use super::sessions::{EntryVerdict, Sessions};
 use super::succession::LogPhase;

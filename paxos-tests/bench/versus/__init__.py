@@ -1,0 +1,1 @@
+"""The implementation of scripts/versus.sh, which compares two commits. README.md has the method."""

@@ -1,0 +1,171 @@
+"""Builds the programs of a commit or of the working tree, and keeps them in target/versus."""
+
+import hashlib
+import json
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+from collections.abc import Collection
+from dataclasses import dataclass
+from pathlib import Path
+
+HERE = Path(__file__).resolve().parent
+SUITE = HERE.parents[1]
+ROOT = SUITE.parent
+CACHE = ROOT / "target/versus"
+MODULE = "libpaxos_python.so"
+
+
+class Failure(Exception):
+    """A build or a load has failed, for the reason in the message."""
+
+
+@dataclass(frozen=True)
+class Source:
+    """A commit, a directory with finished programs, or the working tree if it is neither."""
+
+    name: str
+    commit: str | None = None
+    directory: Path | None = None
+
+
+@dataclass(frozen=True)
+class Build:
+    name: str
+    programs: Path
+    tree: Path
+
+
+@dataclass(frozen=True)
+class Driver:
+    """A program whose source comes from the working tree, and whose libraries come from the build."""
+
+    sources: list[Path]
+    crates: list[str]
+
+
+DRIVERS = {
+    "bench": Driver([HERE / "bench.rs"], ["paxos_cli"]),
+    "hashes": Driver([HERE / "hashes.rs"], ["paxos_engine", "paxos_sim"]),
+    "calls": Driver(
+        [SUITE / "bench/typed.rs", SUITE / "bench/subscribers.rs"],
+        ["paxos", "serde", "serde_json", "tempfile"],
+    ),
+}
+
+
+def find(name: str | None) -> Source:
+    if name is None:
+        return Source("the working tree")
+    if (Path(name) / "paxos").is_file():
+        return Source(name, directory=Path(name).resolve())
+    releases = dict(line.split() for line in (SUITE / "compat/releases.txt").read_text().splitlines())
+    revision = f"{releases.get(name, name)}^{{commit}}"
+    command = ["git", "rev-parse", "--verify", "--quiet", "--end-of-options", revision]
+    commit = subprocess.run(command, cwd=ROOT, capture_output=True, text=True).stdout.strip()
+    if commit:
+        return Source(name if commit.startswith(name) else f"{name} ({commit[:8]})", commit=commit)
+    if name in releases:
+        raise Failure(f"this checkout lacks the commit {releases[name]} of {name}; fetch the whole history")
+    raise Failure(f"'{name}' is not a release, a commit, or a directory with the program paxos")
+
+
+def build(source: Source, needs: Collection[str]) -> Build:
+    """`needs` names the files that the loads want beside `paxos`: drivers, and the Python module."""
+    if source.directory:
+        for name in needs:
+            if not (source.directory / name).exists():
+                raise Failure(f"{source.name} lacks '{name}'; name a commit, or choose loads with --only")
+        # The Python module fits only the package of its own source.
+        trees = (tree for tree in source.directory.parents if (tree / "src/python/paxos").is_dir())
+        return Build(source.name, source.directory, next(trees, ROOT))
+    print(f"versus.sh: building {source.name}", file=sys.stderr)
+    tree = export(source.commit) if source.commit else ROOT
+    programs = (tree if source.commit else CACHE / "working-tree") / "programs"
+    programs.mkdir(parents=True, exist_ok=True)
+    files = run_cargo(tree, MODULE in needs)
+    # The loads run copies, so that another build in this checkout does not change them.
+    for name in {"paxos", MODULE} & {"paxos", *needs}:
+        (programs / name).unlink(missing_ok=True)
+        shutil.copy(files[name], programs / name)
+    for name in sorted(DRIVERS.keys() & needs):
+        compile_driver(programs / name, tree, files)
+    return Build(source.name, programs, tree)
+
+
+def export(commit: str) -> Path:
+    tree = CACHE / commit[:12]
+    if tree.exists():
+        return tree
+    draft = tree.with_suffix(".draft")
+    shutil.rmtree(draft, ignore_errors=True)
+    draft.mkdir(parents=True)
+    run(["git", "archive", "--output", draft / "source.tar", commit], ROOT)
+    run(["tar", "--no-same-owner", "-xmf", "source.tar"], draft)
+    (draft / "source.tar").unlink()
+    manifest = draft / "Cargo.toml"
+    manifest.write_text(without_link_time_optimization(manifest.read_text()))
+    copy_dependencies(draft / "target/release")
+    return draft.rename(tree)
+
+
+def copy_dependencies(destination: Path) -> None:
+    """Starts from the latest release build, without our own crates. Cargo rebuilds what does not fit."""
+    builds = [*CACHE.glob("*/target/release/deps"), *ROOT.glob("target/release/deps")]
+    if builds:
+        latest = max(builds, key=lambda path: path.stat().st_mtime).parent
+        for part in ".fingerprint", "build", "deps":
+            if (latest / part).exists():
+                ours = shutil.ignore_patterns("paxos*", "libpaxos*", "wire-*", "libwire*")
+                shutil.copytree(latest / part, destination / part, ignore=ours)
+
+
+def without_link_time_optimization(manifest: str) -> str:
+    """Gives such a release Cargo's default profile, because the drivers cannot link its libraries."""
+    return re.sub(r'(?m)^(\[profile\.release]\n)lto = "(fat|thin)"\n(codegen-units = .*\n)?', r"\1", manifest)
+
+
+def run_cargo(tree: Path, with_python: bool) -> dict[str, Path]:
+    """Returns the files that Cargo has made, by their names without hashes."""
+    command = ["cargo", "build", "--release", "--locked", "--target-dir", "target"]
+    # Other packages would give the dependencies other features, so the loads choose only the targets.
+    command += ["-p", "paxos", "-p", "paxos-python", "--bin", "paxos", *(["--lib"] if with_python else [])]
+    print(f"versus.sh: {shlex.join(command)}", file=sys.stderr)
+    output = run([*command, "--message-format=json-render-diagnostics"], tree)
+    artifacts = [one for one in map(json.loads, output.splitlines()) if one["reason"] == "compiler-artifact"]
+    # Macros may have a copy of a crate for themselves, which is not optimized.
+    artifacts.sort(key=lambda artifact: artifact["profile"]["opt_level"])
+    paths = [Path(name) for artifact in artifacts for name in artifact["filenames"]]
+    return {re.sub(r"-[0-9a-f]{16}\b", "", path.name): path for path in paths}
+
+
+def compile_driver(program: Path, tree: Path, files: dict[str, Path]) -> None:
+    """Calls rustc itself. Cargo would need a change to the manifest, or would compile the library again."""
+    driver = DRIVERS[program.name]
+    libraries = {crate: files[f"lib{crate}.rlib"] for crate in driver.crates}
+    command = ["rustc", "--edition=2024", "-Copt-level=3", "-Cstrip=debuginfo", "-o", str(program)]
+    command += [f"-Ldependency={tree}/target/release/deps", str(driver.sources[0])]
+    command += [f"--extern={crate}={path}" for crate, path in libraries.items()]
+    texts = [path.read_text() for path in driver.sources]
+    times = [path.stat().st_mtime_ns for path in libraries.values()]
+    inputs = hashlib.sha256(repr((command, texts, times)).encode()).hexdigest()
+    stamp = program.with_suffix(".inputs")
+    if not (program.exists() and stamp.exists() and stamp.read_text() == inputs):
+        print(f"versus.sh: compiling {driver.sources[0].relative_to(ROOT)}", file=sys.stderr)
+        stamp.unlink(missing_ok=True)
+        run(command, tree)
+        stamp.write_text(inputs)
+
+
+def run(command: Collection[str | Path], directory: Path) -> str:
+    words = [str(word) for word in command]
+    environment = {name: value for name, value in os.environ.items() if name != "CARGO_BUILD_BUILD_DIR"}
+    # Cargo compiles PyO3 again whenever PATH changes, and Python's launchers extend it.
+    environment["PATH"] = os.environ.get("CALLER_PATH", os.environ["PATH"])
+    result = subprocess.run(words, cwd=directory, env=environment, stdout=subprocess.PIPE, text=True)
+    if result.returncode:
+        raise Failure(f"{words[0]} exited with status {result.returncode} in {directory}")
+    return result.stdout

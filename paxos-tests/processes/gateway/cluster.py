@@ -1,0 +1,182 @@
+"""Nodes with gateways on loopback, and plain HTTP requests to them."""
+
+import http.client
+import importlib.util
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from contextlib import contextmanager
+from pathlib import Path
+
+from flow_page import Browser
+from ports import draw_ports
+
+PAXOS = os.environ["PAXOS_BIN"]
+ROOT = Path(__file__).resolve().parents[3]
+LONG = 60
+
+# The remote client must work without the rest of its package.
+spec = importlib.util.spec_from_file_location("remote", ROOT / "src/python/paxos/remote.py")
+remote = sys.modules["remote"] = importlib.util.module_from_spec(spec)
+spec.loader.exec_module(remote)
+
+
+def until(what, condition, seconds=LONG, pause=0.05):
+    deadline = time.monotonic() + seconds
+    while not (result := condition()):
+        assert time.monotonic() < deadline, f"this did not happen: {what}"
+        time.sleep(pause)
+    return result
+
+
+def example(page, language):
+    """The first block of code in this language that a page of the manual shows."""
+    return (ROOT / "docs" / page).read_text().split(f"```{language}\n")[1].split("```")[0]
+
+
+class Response:
+    def __init__(self, response):
+        self.status, self.headers, self.body = response.status, response.headers, response.read()
+
+    def json(self):
+        return json.loads(self.body)
+
+    def lines(self):
+        return [json.loads(line) for line in self.body.split(b"\n") if line]
+
+    def refusal(self):
+        assert self.headers["Content-Type"] == "application/problem+json", self.body
+        assert self.json()["status"] == self.status
+        assert self.json()["type"].endswith("#" + self.json()["code"])
+        return self.status, self.json()["code"]
+
+
+def request(port, path, body=None, headers=(), method=None):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=LONG)
+    try:
+        connection.request(method or ("GET" if body is None else "POST"), path, body, dict(headers))
+        return Response(connection.getresponse())
+    finally:
+        connection.close()
+
+
+def memory(process, field="VmRSS"):
+    fields = dict(line.split(":") for line in Path(f"/proc/{process.pid}/status").read_text().splitlines())
+    return int(fields[field].split()[0]) << 10
+
+
+def is_ready(port):
+    try:
+        return request(port, "/v1/ready").status == 200
+    except OSError:
+        return False
+
+
+class Cluster:
+    def __init__(self, nodes, settings="", options=(), program=PAXOS, status="200ms"):
+        self.options, self.program = options, program
+        self.path = Path(tempfile.mkdtemp(prefix="paxos-gateway."))
+        self.first = draw_ports()
+        self.processes = {}
+        self.run("init", *(f"127.0.0.1:{self.first + 2 * id}" for id in range(nodes)))
+        conf = self.path / "paxos.conf"
+        replaced = {line.split()[0] for line in settings.splitlines()} | {"status"}
+        kept = [line for line in conf.read_text().splitlines() if (line.split() or [""])[0] not in replaced]
+        conf.write_text("\n".join([*kept, f"status {status}", settings, ""]))
+        self.ids = list(range(1, nodes + 1))
+        for id in self.ids:
+            self.start(id)
+        for id in self.ids:
+            until(f"node {id} is ready", lambda id=id: is_ready(self.port(id)))
+
+    def port(self, id):
+        return self.first + id
+
+    def urls(self):
+        return [f"http://127.0.0.1:{self.port(id)}" for id in self.ids]
+
+    def spawn(self, name, *command):
+        with open(self.path / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(command, cwd=self.path, stdout=log, stderr=log)
+        return self.processes[name]
+
+    def start(self, id):
+        address = f"127.0.0.1:{self.port(id)}"
+        self.spawn(id, self.program, "node", str(id), "paxos.conf", "--http", address, *self.options)
+
+    def gateway(self, id, *options, host="127.0.0.1"):
+        self.spawn(id, self.program, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
+        return self.port(id)
+
+    def nginx(self, address, ports):
+        """Runs the configuration of the manual, with these gateways."""
+        text = example("operate/gateways.md", "nginx").replace("listen 80;", f"listen {address};")
+        for number, port in enumerate(ports, 1):
+            text = text.replace(f"db{number}:7080", f"127.0.0.1:{port}")
+        for name in "client_body", "proxy", "fastcgi", "uwsgi", "scgi":
+            text += f"{name}_temp_path .;"
+        head = "daemon off; master_process off; pid nginx.pid; events {}"
+        (self.path / "nginx.conf").write_text(f"{head} http {{ access_log off; {text} }}")
+        self.spawn("nginx", "nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr")
+
+    @contextmanager
+    def paused(self, name):
+        process = self.processes[name]
+        process.send_signal(signal.SIGSTOP)
+        os.waitpid(process.pid, os.WUNTRACED)  # Its threads do not stop at once.
+        try:
+            yield
+        finally:
+            process.send_signal(signal.SIGCONT)
+
+    def drop_packets(self, name, direction):
+        """Drops what the present sockets of a process receive (`--dport`) or send (`--sport`)."""
+        sockets = subprocess.run(["ss", "-uanp"], check=True, capture_output=True, text=True).stdout
+        own = re.findall(rf":(\d+) .*pid={self.processes[name].pid},", sockets)
+        rules = "".join(f"-A INPUT -p udp {direction} {port} -j DROP\n" for port in own)
+        subprocess.run(["iptables-restore"], input=f"*filter\n{rules}COMMIT\n", check=True, text=True)
+
+    def kill(self, name, how=signal.SIGKILL):
+        process = self.processes.pop(name)
+        process.send_signal(how)
+        return process.wait(LONG)
+
+    def run(self, *arguments, input=None, status=0):
+        command = [self.program, *arguments]
+        done = subprocess.run(command, cwd=self.path, input=input, capture_output=True, timeout=LONG)
+        assert done.returncode == status, done.stderr.decode()
+        return done
+
+    def order(self):
+        """What `paxos learner` prints."""
+        return self.run("learner", "900", "paxos.conf", "--format", "json", "--until-now").stdout
+
+    def values(self):
+        return [json.loads(line).get("value") for line in self.order().split(b"\n")[:-1]]
+
+    def leader(self):
+        def ask():
+            running = [id for id in self.ids if id in self.processes and is_ready(self.port(id))]
+            return running and request(self.port(running[0]), "/v1/status").json()["leader"]
+
+        return int(until("somebody leads", ask)[1:])
+
+    def browser(self, host, within=()):
+        (self.path / "browser").mkdir()
+        return Browser("chromium", self.path / "browser", host, within)
+
+    def close(self):
+        for name in list(self.processes):
+            self.kill(name)
+        if results := os.environ.get("RESULTS"):
+            kept = Path(results) / str(self.first)
+            kept.mkdir(parents=True, exist_ok=True)
+            for file in [*self.path.glob("*.log"), *self.path.glob("*.png")]:
+                shutil.copy(file, kept)
+        shutil.rmtree(self.path)

@@ -1,0 +1,42 @@
+"""The regression scenarios whose descriptions name a planted bug, as in (`no-fence`)."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from simulator import simulate
+
+# simulated/roles/mistakes.rs runs the same files at the same levels.
+FILES = ["paxos-tests/simulated/roles/mistakes.txt", "src/sim/adversary/openings.txt"]
+LEVELS = [3, 1]
+
+
+class Scenario(NamedTuple):
+    bug: str
+    seed: str
+    script: str
+
+    def failure(self, paxos: Path, bug: str | None) -> str:
+        for level in LEVELS:
+            script = f"programs have level {level}; {self.script}"
+            if failure := simulate(paxos, bug, "--seed", self.seed, "--script", script).failure:
+                return failure
+        return ""
+
+    def problem(self, paxos: Path) -> str | None:
+        """Why this scenario does not catch its bug."""
+        if failure := self.failure(paxos, None):
+            return f"fails without the bug: {failure}"
+        return None if self.failure(paxos, self.bug) else "passes with the bug"
+
+
+def parse(text: str) -> Iterator[Scenario]:
+    for paragraph in text.split("\n\n"):
+        if found := re.search(r"(?ms)^seed (\d+): (.*)", paragraph):
+            for bug in re.findall(r"\(`([a-z0-9-]+)`\)", paragraph):
+                yield Scenario(bug, found[1], " ".join(found[2].split()))
+
+
+def read_scenarios(root: Path) -> list[Scenario]:
+    return [scenario for file in FILES for scenario in parse((root / file).read_text())]

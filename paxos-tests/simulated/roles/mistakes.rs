@@ -1,0 +1,32 @@
+//! Scenarios that break when somebody makes a certain mistake.
+
+use crate::run_seed;
+
+#[test]
+fn mistakes_that_are_easy_to_make_break_a_scenario() {
+    let mut count = 0;
+    let files = [include_str!("mistakes.txt"), include_str!("../../../src/sim/adversary/openings.txt")];
+    for paragraph in files.into_iter().flat_map(|file| file.split("\n\n")) {
+        let lines = || paragraph.lines();
+        let scenario: Vec<&str> = lines().filter(|line| !line.starts_with('#')).collect();
+        let scenario = scenario.join(" ");
+        let Some((seed, script)) = scenario.strip_prefix("seed ").and_then(|text| text.split_once(": "))
+        else {
+            assert!(scenario.is_empty(), "this scenario lacks its seed: {paragraph}");
+            continue; // the introduction
+        };
+        println!("{paragraph}\n"); // shown if it fails
+        // Many scenarios aim at the first instance, in which a new log decides its level.
+        for level in [1, 3] {
+            run_seed(seed.parse().expect("a number"), &format!("programs have level {level}; {script}"));
+        }
+        count += 1;
+    }
+    assert!(count > 30, "{count}");
+}
+
+/// This scenario mixes the releases from level 3 on, so it cannot begin with level 1 as those above do.
+#[test]
+fn a_value_that_a_restore_brings_back_keeps_its_date() {
+    run_seed(7201230, &include_str!("restored_value.txt").replace('\n', " "));
+}
