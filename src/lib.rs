@@ -58,7 +58,7 @@ pub use paxos_gateway as gateway;
 #[doc(hidden)]
 pub use paxos_cli::{bench, commands as cli, doctor, finding, interrupt, keygen, watch};
 #[doc(hidden)]
-pub use paxos_core::{journal, limits, protocol};
+pub use paxos_core::{journal, limits};
 #[doc(hidden)]
 pub use paxos_engine::{conf, text};
 #[cfg(feature = "cli")]
@@ -69,4 +69,12 @@ pub use paxos_sim as sim;
 pub mod engine {
     pub use paxos_core::driver::{guard, roster};
     pub use paxos_engine::{disk::*, net::*, stdio::*, *};
+}
+
+#[doc(hidden)]
+pub mod protocol {
+    pub use paxos_core::driver::{presence, senders};
+    pub use paxos_core::protocol::proposer::{election, submit_queue};
+    pub use paxos_core::protocol::transport::{catch_up, flow, sending};
+    pub use paxos_core::protocol::*;
 }

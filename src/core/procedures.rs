@@ -14,6 +14,7 @@ pub mod recover;
 pub mod replay;
 pub mod restore;
 mod saves;
+pub mod settings_query;
 pub mod start;
 pub mod stopped;
 

@@ -8,7 +8,7 @@
 //! A node has few timers, so a bucket is a bit set and the wheel allocates nothing. Ticks only choose the
 //! bucket: deadlines stay exact, because round trips in a LAN are shorter than any useful tick.
 
-use crate::protocol::Nanos;
+use crate::limits::Nanos;
 
 /// A set of timers. Bit `i` stands for timer `i`.
 pub type TimerSet = u64;

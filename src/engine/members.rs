@@ -1,18 +1,18 @@
-//! Lists and changes the members of a running cluster. [`paxos_core::members`] decides, and this supplies
+//! Lists and changes the members of a running cluster. [`paxos_core::protocol::members`] decides, and this supplies
 //! the sockets and the time.
 
 mod join;
 
 pub use join::{JoinRequest, join};
-pub use paxos_core::members::{ChangeRefusal, MemberChange, MemberOutcome};
+pub use paxos_core::protocol::members::{ChangeRefusal, MemberChange, MemberOutcome};
 
 use crate::clock::random;
 use crate::conf::{Conf, duration_text};
 use crate::poller::Events;
 use crate::reactor::{End, NextTurn, Reactor, ReactorOwner};
-use paxos_core::members::MemberCommand;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::learner::Learner;
+use paxos_core::protocol::members::MemberCommand;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::HEAD;
 use paxos_core::protocol::{Process, Setup};

@@ -103,8 +103,11 @@ impl RoleSockets {
             self.endpoints.follow_members(&list, driver.roster_mut());
             if let Some(own_host) = &mut self.own_host {
                 own_host.follow(&list, &self.endpoints.interface);
-                driver.host_mut().settings =
-                    self.conf.shared_text(&list.planned(), self.me.id, paxos_core::members::SETTINGS_MAX);
+                driver.host_mut().settings = self.conf.shared_text(
+                    &list.planned(),
+                    self.me.id,
+                    paxos_core::procedures::settings_query::SETTINGS_MAX,
+                );
             }
         }
         self.locate(now, driver);

@@ -445,7 +445,7 @@ fn other_members(remembered: &[ListedNode], listed: &[ListedNode]) -> Option<Str
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::members::founder;
+    use paxos_core::protocol::members::founder;
 
     #[test]
     fn a_file_with_other_members_than_the_log_gets_a_warning() {

@@ -3,7 +3,7 @@
 use super::guard::{Guard, SOCKETS};
 use super::sources::Sources;
 use super::{Authentic, DriverOptions, Inlet};
-use crate::protocol::presence::Presence;
+use crate::driver::presence::Presence;
 use crate::protocol::{Nanos, Setup, listens_to};
 use alloc::vec;
 use alloc::vec::Vec;

@@ -17,9 +17,9 @@
 
 mod window;
 
+use crate::driver::presence::Presence;
+use crate::driver::senders::table_len;
 use crate::protocol::Nanos;
-use crate::protocol::presence::Presence;
-use crate::protocol::senders::table_len;
 use alloc::boxed::Box;
 use core::net::SocketAddr;
 use window::{ReplayWindow, Windows};

@@ -7,12 +7,12 @@
 //!
 //! Only watchers act on the result.
 
+use crate::driver::presence::IDLE_RENEWAL;
 use crate::limits::{ACCEPTORS_MAX, MS, PEERS_MAX};
-use crate::protocol::presence::IDLE_RENEWAL;
+use crate::protocol::outbox::BlackHoleList;
 use crate::protocol::{Nanos, Outbox, To};
 use core::net::SocketAddr;
-use wire::{BlackHoles, Hello, LISTENERS_MAX, Listener, PACKET_MAX, ProcessId, Role, flags};
-use zerocopy::IntoBytes;
+use wire::{Hello, Listener, PACKET_MAX, ProcessId, flags};
 
 /// How long a path is trusted after it has carried a long question.
 const PERIOD: Nanos = 5_000 * MS;
@@ -44,12 +44,6 @@ pub struct MtuProbes {
     suspect: Nanos,
 }
 
-/// The servers behind black holes, and when each was last heard.
-#[derive(Clone, Default)]
-pub struct BlackHoleList(heapless::Vec<(Listener, Nanos), ACCEPTORS_MAX>);
-
-const _: () = assert!(ACCEPTORS_MAX <= LISTENERS_MAX);
-
 struct ProbedPath {
     server: ProcessId,
     address: SocketAddr,
@@ -71,7 +65,7 @@ impl MtuProbes {
         MtuProbes { suspect, ..MtuProbes::default() }
     }
 
-    /// A server has answered a [presence](crate::protocol::presence) question. Probes its path if that is due.
+    /// A server has answered a [presence](crate::driver::presence) question. Probes its path if that is due.
     pub fn hears_server(&mut self, now: Nanos, server: ProcessId, address: SocketAddr, out: &mut Outbox) {
         let stage = ProbeStage::Trusted { until: now };
         let new = ProbedPath { server, address, heard_at: now, stage, misses: 0, period: 0 };
@@ -128,7 +122,9 @@ impl MtuProbes {
 
     pub fn black_holes(&self) -> BlackHoleList {
         let holes = self.paths.iter().filter(|path| path.misses == MISSES).take(ACCEPTORS_MAX);
-        BlackHoleList(holes.map(|path| (Listener::new(path.server, path.address), path.heard_at)).collect())
+        BlackHoleList(
+            holes.map(|path| (Listener::new(path.server, path.address), path.heard_at + LIFETIME)).collect(),
+        )
     }
 
     /// The proposer and the acceptor of a node share a path.
@@ -138,18 +134,6 @@ impl MtuProbes {
 
     fn schedule(&mut self) {
         self.next = self.paths.iter().filter_map(ProbedPath::deadline).min();
-    }
-}
-
-impl BlackHoleList {
-    /// Sends nothing while there is no black hole.
-    pub fn tell_watchers(self, now: Nanos, out: &mut Outbox) {
-        let recent = self.0.iter().filter(|(_, heard_at)| now < heard_at + LIFETIME);
-        let servers: heapless::Vec<Listener, ACCEPTORS_MAX> = recent.map(|(server, _)| *server).collect();
-        if !servers.is_empty() {
-            let probe_bytes = ((out.layout().packet - out.host().headroom) as u16).into();
-            out.send(To::Group(Role::Proposer), &BlackHoles { probe_bytes }, &[servers.as_bytes()]);
-        }
     }
 }
 

@@ -4,7 +4,7 @@
 //! may have the same id, and they meet when an address passes from one to the other. What tells
 //! them apart is where their acceptors are.
 //!
-//! Every [presence](crate::protocol::presence) question carries a [`Listing`] of these addresses as
+//! Every [presence](crate::driver::presence) question carries a [`Listing`] of these addresses as
 //! its padding. A sender belongs to this cluster if it agrees on a majority of the acceptors, or
 //! names this cluster's log. Any other sender gets no answer, so neither side ever believes the
 //! other. Refusing a packet is like losing it: a mistake here cannot split the order.
@@ -15,10 +15,10 @@
 
 use super::ADDRESSES_MAX;
 use super::roster::Roster;
+use crate::driver::senders::{places, table_len};
 use crate::limits::{ACCEPTORS_MAX, MS};
 use crate::protocol::Nanos;
 use crate::protocol::acceptor::Supersession;
-use crate::protocol::senders::{places, table_len};
 use alloc::boxed::Box;
 use alloc::vec;
 use core::net::{IpAddr, SocketAddr};

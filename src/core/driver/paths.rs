@@ -5,7 +5,7 @@
 //! delay of the path itself, below which no timeout makes sense.
 
 use crate::limits::{ACCEPTORS_MAX, GUEST_LEASE, MS, PEERS_MAX};
-use crate::protocol::sending::rto::{NEAR, RoundTrips};
+use crate::protocol::transport::sending::rto::{NEAR, RoundTrips};
 use crate::protocol::{Nanos, Setup};
 use wire::{ProcessId, Role};
 

@@ -12,8 +12,8 @@
 //! once: a later start of the same acceptor speaks from elsewhere. That happens when a host
 //! restarts its acceptors in another order.
 
+use crate::driver::senders::{places, table_len};
 use crate::protocol::Nanos;
-use crate::protocol::senders::{places, table_len};
 use alloc::boxed::Box;
 use alloc::vec;
 use core::net::SocketAddr;

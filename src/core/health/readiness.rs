@@ -6,8 +6,8 @@
 use super::cluster::ClusterView;
 use super::process::ObservedProcess;
 use crate::limits::MS;
-use crate::node::are_siblings;
 use crate::protocol::Nanos;
+use crate::protocol::kinship::are_siblings;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;

@@ -5,10 +5,11 @@
 //! delayed for that. Questions and challenges keep their own paths, so a blocked port still shows. A peer that
 //! misses a heartbeat gets single packets again.
 
-use super::{Datagram, Environment, Node, are_siblings};
+use super::{Datagram, Environment, Node};
 use crate::driver::{Outgoing, Transmit};
 use crate::journal::Medium;
 use crate::limits::{ACCEPTORS_MAX, ROSTER_MAX};
+use crate::protocol::kinship::are_siblings;
 use crate::protocol::{Nanos, To};
 use alloc::vec::Vec;
 use core::net::SocketAddr;

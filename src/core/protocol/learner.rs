@@ -10,15 +10,12 @@ mod log_end;
 mod members;
 mod read_rounds;
 mod replica_link;
+mod requests;
 
 pub use replica_link::ReplicaLink;
 
-use super::attendance::Attendance;
-use super::catch_up::CatchUpTimer;
-use super::flow::ReadReporter;
 use super::notice::{Notice, Stop};
 use super::outbox::{LocalLog, Outbox, To};
-use super::requests::Requests;
 use super::safety::deliver::ValueFormat;
 use super::safety::identity::IdentityCheck;
 use super::safety::learned_log::LearnedLog;
@@ -33,11 +30,15 @@ use super::safety::succession::LogPhase;
 use super::safety::value_list::{Position, ValueList};
 use super::{Nanos, Process, Setup};
 use crate::limits::MS;
+use crate::protocol::guest::attendance::Attendance;
+use crate::protocol::transport::catch_up::CatchUpTimer;
+use crate::protocol::transport::flow::ReadReporter;
 use alloc::boxed::Box;
 use core::net::SocketAddr;
 use former_epoch::FormerEpoch;
 use log_end::LogEnd;
 use read_rounds::ReadRounds;
+use requests::Requests;
 use wire::{Batch, Body, CatchUp, Control, Packet, ProcessStatus, RANGES_MAX, Range, Role, flags, level};
 use zerocopy::IntoBytes;
 
@@ -83,7 +84,7 @@ pub struct Learner {
     link: Option<Box<ReplicaLink>>,
     reads: ReadRounds,
     /// A change of members, and when it may ask the leader next.
-    command: Option<(Box<crate::members::MemberCommand>, Nanos)>,
+    command: Option<(Box<crate::protocol::members::MemberCommand>, Nanos)>,
     asks_members_at: Nanos,
     /// Its next greeting asks, because proposers answer only such a one with the member list.
     lacks_list: bool,

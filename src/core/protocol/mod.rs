@@ -10,34 +10,41 @@
 //! **How a value gets through:**
 //!
 //! 1. [`client`] cuts its input into entries and submits them to the leader.
-//! 2. The leader, in [`proposer`], puts the entries in order ([`submit_queue`]) and proposes
+//! 2. The leader, in [`proposer`], puts the entries in order ([`proposer::submit_queue`]) and proposes
 //!    batches of them.
 //! 3. Each [`acceptor`] accepts the batches and votes for them.
 //! 4. Each [`learner`] counts the votes, and prints the values once a majority has accepted them.
+//!
+//! **What several roles share.** A helper of a single role lies in that role's folder.
+//!
+//! | module | what it holds |
+//! |---|---|
+//! | [`outbox`], [`notice`] | the only way out of a role, and what a role tells a person |
+//! | [`transport`] | flow control, congestion control, retransmission and catch-up |
+//! | [`guest`] | what clients and learners have in common |
+//! | [`members`] | changes of the member list, and which host holds a seat |
+//! | [`kinship`] | which processes belong to one node |
+//! | [`run`], [`round_limit`] | packets that are admitted together, and the highest ballot that is believed |
+//! | [`json_line`], [`random`], [`token_bucket`] | a value as JSON, jitter, and a limit for rates |
 
 pub mod acceptor;
-mod attendance;
-pub mod catch_up;
 pub mod client;
-pub mod election;
-pub mod flow;
+mod guest;
 pub mod json_line;
-mod leader_lag;
+pub mod kinship;
 pub mod learner;
+pub mod members;
 pub mod notice;
 pub mod outbox;
-pub mod presence;
 pub mod proposer;
 pub mod random;
-mod requests;
 pub mod round_limit;
 pub mod run;
 pub mod safety;
-pub mod senders;
-pub mod sending;
-pub mod submit_queue;
 pub(crate) mod token_bucket;
+pub mod transport;
 
+pub use crate::limits::Nanos;
 pub use notice::{MembershipOrigin, Notice, Stop};
 pub use outbox::{Outbox, To};
 
@@ -48,10 +55,7 @@ use crate::limits::{CACHE, CHECKPOINT_INTERVAL, GUESTS_MAX, PIPELINE};
 use core::net::SocketAddr;
 use wire::{Layout, Packet, ProcessId, ProcessStatus, Role};
 
-/// Monotonic time, nanoseconds since some moment of this process.
-pub type Nanos = u64;
-
-/// How many timers a role has: eight of its own, [`presence::TIMER`], and one for its driver's roster.
+/// How many timers a role has: eight of its own, and two for its driver.
 pub const TIMERS: usize = 10;
 
 /// One process of one role, as the engine drives it.

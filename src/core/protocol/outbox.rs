@@ -2,12 +2,14 @@
 //!
 //! A role also reads the [`HostFacts`] here, and publishes a few facts about itself for its driver.
 
+mod black_holes;
 mod fragments;
 mod host;
 mod members;
 mod published;
 mod timers;
 
+pub use black_holes::BlackHoleList;
 pub use host::{HostFacts, LocalLog};
 pub use published::{GuestState, OutboxCounters};
 pub(crate) use timers::timers_of;

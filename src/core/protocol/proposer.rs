@@ -3,9 +3,11 @@
 //! [`Proposals`] decides what a proposer may propose, and what it may take for decided. The files
 //! here decide only when the proposer campaigns, sends and asks:
 //!
+//! - [`election`]: suggests who should lead.
 //! - [`follower`]: follows a leader, and judges whether that one serves the clients and learners.
 //! - [`candidate`]: runs phase 1. `fences` delays it while an acceptor rejoins.
 //! - [`leader`]: takes values through phase 2. `resend` and `repair` send again what others miss.
+//! - [`submit_queue`]: puts each client's entries in order, and acknowledges them.
 //! - `path`: keeps the leader within what the network carries. `stragglers` spares those behind narrower paths.
 //! - [`controls`], [`levels`], [`retention`]: raise the level, and record what replicas have saved.
 //! - [`forwarding`]: sends clients on after a migration.
@@ -23,6 +25,7 @@ mod askers;
 mod candidate;
 mod controls;
 mod disk_patience;
+pub mod election;
 mod fences;
 mod fitness;
 mod follower;
@@ -40,10 +43,9 @@ mod resend;
 mod retention;
 mod sibling;
 mod stragglers;
+pub mod submit_queue;
 mod survey;
 
-use super::catch_up::CatchUpTimer;
-use super::election::Election;
 use super::notice::{CampaignCause, Notice, Stop};
 use super::outbox::{Outbox, To};
 use super::safety::ballots::Stage;
@@ -57,11 +59,13 @@ use super::safety::sessions::{EntryVerdict, Sessions};
 use super::safety::succession::LogPhase;
 use super::{Nanos, Process, Setup};
 use crate::limits::MS;
+use crate::protocol::transport::catch_up::CatchUpTimer;
 use acceptor_watch::{AcceptorWatch, HeardAcceptor};
 use candidate::CampaignState;
 use core::mem::discriminant;
 use core::net::SocketAddr;
 use disk_patience::DiskPatience;
+use election::Election;
 use fitness::Fitness;
 use follower::Follower;
 use guests::GuestList;

@@ -125,7 +125,7 @@ fn as_word(path: &Path) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::members::founder;
+    use paxos_core::protocol::members::founder;
 
     const TEXT: &str = "clients unicast\nlearners unicast\nproposers unicast 1=db1:7001\n\
                         acceptors unicast 1=db1:7000\nkey keys/a\ndata data-%i\ncache 9MiB\n";

@@ -121,7 +121,7 @@ fn differ_by_domain(one: &str, other: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::members::founder;
+    use paxos_core::protocol::members::founder;
 
     const FILE: &str = "# ours\nclients unicast\nproposers unicast 1=alias:7001\n\
                         acceptors unicast 1=alias:7000 # rack 4\nlearners unicast\ncluster orders\nkeep   all\n";

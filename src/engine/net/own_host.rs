@@ -3,8 +3,8 @@
 use super::interface::{self, Interface};
 use super::lookup::Lookup;
 use crate::conf::Conf;
-use paxos_core::members::{Location, Whereabouts};
 use paxos_core::protocol::Nanos;
+use paxos_core::protocol::members::{Location, Whereabouts};
 use std::net::IpAddr;
 use wire::MemberList;
 

@@ -209,7 +209,7 @@ impl Update {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::members::founder;
+    use paxos_core::protocol::members::founder;
 
     #[test]
     fn the_description_has_this_host_whether_the_file_or_the_list_names_it() {

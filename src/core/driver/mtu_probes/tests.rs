@@ -3,7 +3,7 @@
 use super::*;
 use crate::protocol::random::Random;
 use alloc::vec::Vec;
-use wire::{Body, Layout, Packet};
+use wire::{Body, Layout, Packet, Role};
 
 const LAYOUT: Layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
 const SERVER: ProcessId = ProcessId { role: Role::Acceptor, id: 2, incarnation: 7 };

@@ -3,7 +3,7 @@
 use super::{Roster, RosterEntry, listens, of_role};
 use crate::driver::ListedMember;
 use crate::driver::relay::CHAIN_MAX;
-use crate::node::{shares_process, sharing_role};
+use crate::protocol::kinship::{shares_process, sharing_role};
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use wire::{Listener, Role, traits};

@@ -1,8 +1,8 @@
 //! Which of the processes that are heard form nodes.
 
 use super::{Roster, of_role, place};
-use crate::node::are_siblings;
 use crate::protocol::Nanos;
+use crate::protocol::kinship::are_siblings;
 use core::net::SocketAddr;
 use wire::{ProcessId, Role};
 

@@ -342,7 +342,7 @@ fn under_load_a_dead_host_soon_gets_only_a_trickle_and_a_quiet_one_everything() 
 #[test]
 fn the_gateway_of_a_node_gets_its_proposals_through_the_acceptor() {
     let mut leader = roster(Role::Proposer, 1);
-    let incarnation = crate::node::NodeTag::new(77).stamp(0);
+    let incarnation = crate::protocol::kinship::NodeTag::new(77).stamp(0);
     let gateway = ProcessId { role: Role::Learner, id: crate::limits::AUTO_IDS.start, incarnation };
     leader.hears_of(0, "10.0.0.3:7000", ProcessId { role: Role::Acceptor, id: 3, incarnation });
     leader.hears_of(0, "10.0.0.3:50", gateway);

@@ -2,8 +2,8 @@
 
 use super::ClusterView;
 use crate::health::process::{LAG_MAX, ObservedProcess};
-use crate::node::are_siblings;
 use crate::protocol::Nanos;
+use crate::protocol::kinship::are_siblings;
 use alloc::collections::BTreeSet;
 use alloc::format;
 use alloc::string::String;

@@ -5,7 +5,7 @@
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
 use crate::health::process::ObservedProcess;
-use crate::node::are_siblings;
+use crate::protocol::kinship::are_siblings;
 use alloc::format;
 use alloc::vec::Vec;
 use wire::{ReplicaCondition, Role};

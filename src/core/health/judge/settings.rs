@@ -2,7 +2,7 @@
 
 use super::ClusterJudge;
 use crate::health::process::ObservedProcess;
-use crate::node::are_siblings;
+use crate::protocol::kinship::are_siblings;
 use crate::text::{abridged, duration_text};
 use alloc::collections::BTreeMap;
 use alloc::format;

@@ -85,7 +85,7 @@ fn a_proposer_that_does_not_get_to_lead_says_whom_it_hears() {
 fn a_missing_node_is_restarted_as_a_node() {
     let mut scene = Scene::empty();
     for id in [1, 2] {
-        let mut tag = crate::node::NodeTag::new(id.into());
+        let mut tag = crate::protocol::kinship::NodeTag::new(id.into());
         scene.join((Role::Acceptor, id, tag.stamp(0)), |status| status.state = state::MEMBER.into());
         scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
     }
@@ -100,7 +100,7 @@ fn a_missing_node_is_restarted_as_a_node() {
 fn no_advice_changes_the_members_with_the_file_from_before_a_move() {
     let mut scene = Scene::empty();
     for id in [1, 2] {
-        let mut tag = crate::node::NodeTag::new(id.into());
+        let mut tag = crate::protocol::kinship::NodeTag::new(id.into());
         scene.join((Role::Acceptor, id, tag.stamp(0)), |status| status.state = state::MEMBER.into());
         scene.join((Role::Proposer, id, tag.stamp(0)), |_| {});
     }

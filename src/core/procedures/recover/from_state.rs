@@ -196,7 +196,7 @@ mod tests {
         let (memory, mut journal) = survivor();
         let mut survey = Survey::of(&memory, &mut journal).unwrap();
         survey.begin_at(state(5_000_000, 3), 100);
-        let nodes = [crate::members::founder(1, "db".into(), [0; 2])].into();
+        let nodes = [crate::protocol::members::founder(1, "db".into(), [0; 2])].into();
         survey
             .commit(&mut journal, Founding { log_id: NEW, nodes, have_changed: true, retired: Vec::new() })
             .unwrap();

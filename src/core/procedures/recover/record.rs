@@ -74,7 +74,7 @@ impl RecoveryRun<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::members::founder;
+    use crate::protocol::members::founder;
     use alloc::vec::Vec;
 
     fn node(id: u16, host: u8) -> ListedNode {

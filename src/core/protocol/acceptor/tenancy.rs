@@ -9,7 +9,7 @@ use super::super::safety::epochs::Listing;
 use super::super::safety::rights::{Hold, Right};
 use super::{Acceptor, JOIN, Nanos};
 use crate::limits::MS;
-use crate::members::SeatClaim;
+use crate::protocol::members::SeatClaim;
 use alloc::string::String;
 use wire::{Body, ListedNode, Members, Packet, Role, SeatReport, flags, level};
 use zerocopy::FromZeros;

@@ -3,11 +3,11 @@
 //! Each vote takes room on the link of every learner. So under load only the leader gets the votes, and
 //! its next proposals tell the others what is decided.
 
-use super::super::flow::{cost, share};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::acceptor_state::AcceptorState;
 use super::{Acceptor, Nanos};
 use crate::limits::{MS, NAGLE_INSTANCES};
+use crate::protocol::transport::flow::{cost, share};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, Packet, Phase2a, Report, Role, flags};
@@ -92,7 +92,7 @@ impl VoteTiming {
         matches!(state.votes(), [all] if all.until == body.instance.get())
     }
 
-    /// The leader asks for a vote: see [`super::super::flow::ReadReporter::asked_behind`].
+    /// The leader asks for a vote: see [`crate::protocol::transport::flow::ReadReporter::asked_behind`].
     pub fn asked_behind(&mut self, proposed_until: u64, is_for_leader: bool) {
         self.read_until = self.read_until.max(proposed_until);
         if self.read_until > self.reported_until {

@@ -1,10 +1,10 @@
 //! What a leader says to a client: which of its entries came, which are decided, and whether its session goes on.
 
-use super::super::flow::cost;
 use super::super::notice::{Notice, Stop};
 use super::super::outbox::Outbox;
 use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos};
 use crate::limits::{FIRST_WINDOW, MS};
+use crate::protocol::transport::flow::cost;
 use core::net::SocketAddr;
 use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;

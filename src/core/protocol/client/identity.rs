@@ -1,9 +1,9 @@
 //! How a client makes sure that its id is its own, before it replaces the latest session.
 
-use super::super::attendance::Attendance;
 use super::super::safety::identity::IdentityCheck;
 use super::super::{Nanos, Outbox, Setup, Stop};
 use super::{Client, HEARTBEAT, SETTLE, SETTLE_TIME};
+use crate::protocol::guest::attendance::Attendance;
 use core::net::SocketAddr;
 use wire::{Admission, traits};
 

@@ -1,10 +1,10 @@
 //! How a client sends its entries: for the first time, and again.
 
-use super::super::flow::cost;
 use super::super::outbox::{Outbox, To};
-use super::super::sending::Probes;
-use super::super::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos, PACE};
+use crate::protocol::transport::flow::cost;
+use crate::protocol::transport::sending::Probes;
+use crate::protocol::transport::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.

@@ -5,11 +5,11 @@ mod paths;
 mod sessions;
 mod values;
 
-use super::super::flow::cost;
 use super::*;
 use crate::limits::{PIPELINE, VALUE_MAX};
-use crate::protocol::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use crate::protocol::tests::{Driver, LAYOUT, LOG, setup};
+use crate::protocol::transport::flow::cost;
+use crate::protocol::transport::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 use wire::{Ack, BEYOND_BITS, Body, Entry, ProcessId};
 use zerocopy::IntoBytes;
 

@@ -6,8 +6,8 @@
 //! to a learner that asks, and a learner keeps asking a leader that is behind.
 
 use super::super::Nanos;
-use super::super::leader_lag::LeaderLag;
 use crate::limits::ACCEPTORS_MAX;
+use crate::protocol::guest::leader_lag::LeaderLag;
 use wire::{Ballot, JoinAnswer, MemberList, Watermark};
 
 /// What a learner hears from the servers of earlier epochs.

@@ -1,12 +1,12 @@
 //! What a learner hears about the end of the log.
 
-use super::super::flow::ReadReporter;
-use super::super::leader_lag::LeaderLag;
 use super::super::safety::quorum::{Acceptors, Lives, lives};
 use super::super::safety::value_list::Position;
 use super::super::{Nanos, Outbox, Process, Setup, Stop};
 use super::{Lack, Learner};
 use crate::limits::ACCEPTORS_MAX;
+use crate::protocol::guest::leader_lag::LeaderLag;
+use crate::protocol::transport::flow::ReadReporter;
 use wire::{Ballot, JoinAnswer, ProcessId, Watermark};
 use zerocopy::byteorder::big_endian::U64;
 

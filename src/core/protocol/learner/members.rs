@@ -4,7 +4,7 @@ use super::super::outbox::{Outbox, To};
 use super::super::safety::epochs::{Listing, epoch_of};
 use super::{Learner, Nanos};
 use crate::limits::MS;
-use crate::members::{ClusterView, MemberCommand};
+use crate::protocol::members::{ClusterView, MemberCommand};
 use wire::{Body, MemberList, Packet, Request, Role};
 
 const TIMER: usize = 6;

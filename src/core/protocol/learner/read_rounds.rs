@@ -7,9 +7,9 @@
 use super::super::outbox::{Outbox, To};
 use super::super::safety::epochs::epoch_of;
 use super::super::safety::read_quorum::ReadQuorum;
-use super::super::sending::rto::Rto;
 use super::{Learner, Nanos};
 use crate::limits::{ACCEPTORS_MAX, MS, READ_ROUNDS, READ_STALL};
+use crate::protocol::transport::sending::rto::Rto;
 use alloc::collections::VecDeque;
 use core::net::SocketAddr;
 use core::ops::Range;

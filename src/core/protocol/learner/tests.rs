@@ -240,7 +240,7 @@ fn a_learner_that_has_caught_up_from_the_head_delivers_only_what_follows() {
 
 #[test]
 fn a_leader_of_an_earlier_epoch_stops_a_learner_only_if_its_log_has_no_seal() {
-    let nodes = Vec::from_iter((1..=3).map(|id| crate::members::founder(id, "db".into(), [0, 0])));
+    let nodes = Vec::from_iter((1..=3).map(|id| crate::protocol::members::founder(id, "db".into(), [0, 0])));
     let first = wire::MemberList { log: LOG, version: 1, nodes, ..Default::default() };
     let seal = wire::MemberList { version: 2, ends: Some(5), ..first.clone() }.to_bytes().unwrap();
     let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: FIRST.incarnation() };

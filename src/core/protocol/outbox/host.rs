@@ -1,13 +1,12 @@
 //! What the host tells a role. Roles can only read it, because writing needs the [`Driver`].
 
-use super::Outbox;
+use super::{BlackHoleList, Outbox};
 use crate::driver::Driver;
-use crate::driver::mtu_probes::BlackHoleList;
 use crate::limits::MS;
-use crate::members::Whereabouts;
 use crate::protocol::Nanos;
 use crate::protocol::acceptor::Supersession;
-use crate::protocol::sending::rto::RoundTrips;
+use crate::protocol::members::Whereabouts;
+use crate::protocol::transport::sending::rto::RoundTrips;
 use alloc::string::String;
 use alloc::vec::Vec;
 use core::net::SocketAddr;

@@ -10,7 +10,7 @@
 
 use crate::limits::MS;
 use crate::protocol::Nanos;
-use crate::protocol::election::Backoff;
+use crate::protocol::proposer::election::Backoff;
 use wire::{Ballot, ProcessId, Role};
 
 /// How many askers are watched at once. One that is not served is enough.

@@ -1,9 +1,9 @@
 //! Whether this proposer had better leave the lead to another one.
 
-use super::super::election::Backoff;
 use super::super::notice::{CampaignCause, Notice};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
+use super::election::Backoff;
 use super::{Nanos, Proposer};
 use crate::limits::MS;
 use wire::Role;

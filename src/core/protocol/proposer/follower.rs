@@ -1,12 +1,12 @@
 //! Following: who leads, and whether the leader serves the clients and learners.
 
-use super::super::flow::ReadReporter;
 use super::super::notice::{CampaignCause, Notice};
 use super::super::outbox::{Outbox, To};
 use super::super::safety::ballots::Stage;
 use super::askers::{Askers, LeaderVerdict};
 use super::candidate::SETTLE;
 use super::{CAMPAIGN, FLOW, Nanos, Proposer, RETRANSMIT};
+use crate::protocol::transport::flow::ReadReporter;
 use core::net::SocketAddr;
 use wire::{Ballot, Role, flags};
 

@@ -7,7 +7,7 @@ use super::super::safety::epochs::dropped_newcomers;
 use super::super::safety::succession::LogPhase;
 use super::survey::{AcceptorReport, HostId};
 use super::{Nanos, Proposer};
-use crate::members::ChangeRefusal;
+use crate::protocol::members::ChangeRefusal;
 use crate::tolerance::Quorums;
 use wire::{ListedNode, MemberList, Role, Seat};
 

@@ -13,7 +13,7 @@ use super::leader::Leader;
 use super::survey::{HostId, REPLICA_SILENCE};
 use super::{FLOW, Nanos, Proposer, RETRANSMIT};
 use crate::limits::MS;
-use crate::members::ChangeRefusal;
+use crate::protocol::members::ChangeRefusal;
 use alloc::vec::Vec;
 use core::net::SocketAddr;
 use wire::{Ballot, Body, ListedNode, MemberList, Members, NextHost, Packet, Role, Seat, flags};

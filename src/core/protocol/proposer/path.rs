@@ -1,10 +1,10 @@
-//! What the leader tells its [`Controller`](super::super::sending::congestion::Controller), and what it asks it.
+//! What the leader tells its [`Controller`](crate::protocol::transport::sending::congestion::Controller), and what it asks it.
 //!
 //! The majority sets the pace. A packet counts as arrived once a majority of the acceptors has read it, or a
 //! later one. So neither a slow disk nor a narrow path to a minority looks like a queue.
 
 use super::super::outbox::{Outbox, To};
-use super::super::submit_queue::AckLimits;
+use super::submit_queue::AckLimits;
 use super::{Nanos, Proposer};
 use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG, MS};
 use core::net::SocketAddr;

@@ -1,9 +1,9 @@
 //! What the leader sends again, because it was lost or nobody answers.
 
 use super::super::outbox::{Outbox, To};
-use super::super::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
-use super::super::sending::{Probes, Sender};
 use super::{Nanos, PACE, Proposer, RETRANSMIT, STALL};
+use crate::protocol::transport::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
+use crate::protocol::transport::sending::{Probes, Sender};
 use core::net::SocketAddr;
 use wire::{Phase2b, Range, Role, flags};
 

@@ -7,7 +7,7 @@
 use super::super::outbox::{Outbox, To};
 use super::{NEARLY, Nanos, PACE, Proposer, STALL};
 use crate::limits::{MS, SPARED_MAX};
-use crate::node::is_hosted;
+use crate::protocol::kinship::is_hosted;
 use core::net::SocketAddr;
 use wire::{ProcessId, Role, flags};
 

@@ -137,7 +137,7 @@ impl Sessions {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::members::founder;
+    use crate::protocol::members::founder;
     use wire::{Batch, ServiceName, level};
 
     #[test]

@@ -2,7 +2,7 @@
 //! processes have the same id, the one that started later ends.
 
 use crate::limits::MS;
-use crate::node::is_hosted;
+use crate::protocol::kinship::is_hosted;
 use crate::protocol::round_limit::RoundLimit;
 use crate::protocol::{Nanos, Notice, Outbox, Setup, Stop, To};
 use core::net::SocketAddr;
@@ -254,7 +254,8 @@ mod tests {
     /// Why acceptor 2 ends at once when it meets an earlier start, whose node has had the id since version 4.
     fn meets_holder(tenure: u32) -> Option<Stop> {
         let (earlier, later) = (setup(Role::Acceptor, 2, 5), setup(Role::Acceptor, 2, 9));
-        let (from, node) = (address(Role::Acceptor, 2), crate::members::founder(2, "db5".into(), [0, 0]));
+        let (from, node) =
+            (address(Role::Acceptor, 2), crate::protocol::members::founder(2, "db5".into(), [0, 0]));
         let nodes = alloc::vec![wire::ListedNode { since: 4, ..node }];
         let mut sent = Outbox::new(LAYOUT, earlier.me);
         sent.set_log_id(7);
@@ -280,7 +281,8 @@ mod tests {
         let (earlier, later) = (setup(Role::Acceptor, 2, 5), setup(Role::Acceptor, 2, 9));
         let objection = TestPacket::new(earlier.me, Stamp::default(), &Hello { answered: 9.into() }, &[]);
         let ends = [wire::Seat::Voter, wire::Seat::Leaving].map(|seat| {
-            let node = wire::ListedNode { seat, ..crate::members::founder(2, "db2".into(), [0, 0]) };
+            let node =
+                wire::ListedNode { seat, ..crate::protocol::members::founder(2, "db2".into(), [0, 0]) };
             let mut out = Outbox::new(LAYOUT, later.me);
             out.set_log_id(7);
             let nodes = alloc::vec![node];

@@ -295,7 +295,7 @@ mod tests {
     use crate::protocol::tests::{LOG, batch};
 
     fn founding() -> Founding {
-        let nodes = (1..=3).map(|id| crate::members::founder(id, "db".into(), [0; 2])).collect();
+        let nodes = (1..=3).map(|id| crate::protocol::members::founder(id, "db".into(), [0; 2])).collect();
         Founding { log_id: 9, nodes, have_changed: false, retired: Vec::new() }
     }
 

@@ -77,7 +77,7 @@ fn a_newcomer_that_never_starts_is_a_problem_if_its_vote_is_needed() {
         [(2, "working, no spare [low-tolerance, joining]"), (3, "working, 1 more node may fail [joining]")]
     {
         let mut scene = Scene::nodes(voters);
-        let node = crate::members::founder(9, "typo".into(), [4000, 4001]);
+        let node = crate::protocol::members::founder(9, "typo".into(), [4000, 4001]);
         list_members(&mut scene).nodes.push(wire::ListedNode { seat: Seat::Joining, ..node });
         assert_eq!(verdict(&scene), expected);
         contains(&scene.told("joining").1, &["`paxos node 9 --join 10.0.0.1:4000`"]);

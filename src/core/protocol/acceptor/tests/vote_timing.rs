@@ -2,7 +2,7 @@
 
 use super::super::vote_timing::QUEUE_LONG;
 use super::*;
-use crate::protocol::flow::cost;
+use crate::protocol::transport::flow::cost;
 
 /// A long queue: everything up to here was accepted and voted for at time 0, and nothing is
 /// decided.

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::NAGLE_INSTANCES;
-use crate::protocol::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
+use crate::protocol::transport::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
 
 #[test]
 fn a_value_is_decided_by_a_majority_of_votes_and_its_client_is_told() {

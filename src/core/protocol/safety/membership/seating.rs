@@ -6,7 +6,7 @@ use super::super::epochs::{Listing, SealTally, epoch_of};
 use super::super::quorum::Acceptors;
 use super::{Membership, MembershipChange};
 use crate::journal::LogMembership;
-use crate::members::SeatClaim;
+use crate::protocol::members::SeatClaim;
 use crate::protocol::{MembershipOrigin, Nanos, Outbox, Setup, Stop, To};
 use wire::{Ballot, Body, MemberList, Members, Packet, Role, flags};
 use zerocopy::{FromZeros, IntoBytes};

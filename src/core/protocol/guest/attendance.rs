@@ -8,12 +8,12 @@
 //! need peers; the guests of a small cluster; and those whose servers are too old to tell two
 //! holders of one id apart.
 
-use super::outbox::GuestState;
-use super::random::Random;
-use super::safety::identity::IdentityCheck;
-use super::safety::identity::has_several_hosts;
-use super::{Nanos, Outbox, Setup, Stop, To};
 use crate::limits::{ACCEPTORS_MAX, GUEST_BEAT, GUEST_PERIOD, MS};
+use crate::protocol::outbox::GuestState;
+use crate::protocol::random::Random;
+use crate::protocol::safety::identity::IdentityCheck;
+use crate::protocol::safety::identity::has_several_hosts;
+use crate::protocol::{Nanos, Outbox, Setup, Stop, To};
 use core::net::SocketAddr;
 use wire::{Admission, Body, IdVerdict, Packet, ProcessId, Role, flags, level, traits};
 
@@ -24,7 +24,7 @@ const VERDICT_TIME: Nanos = 1_000 * MS;
 /// How many starts of servers a guest remembers.
 const SERVERS: usize = 2 * ACCEPTORS_MAX;
 
-pub(super) struct Attendance {
+pub struct Attendance {
     me: ProcessId,
     heartbeat: Nanos,
     /// What its greetings say about it, see [`traits`].
@@ -261,14 +261,15 @@ impl Attendance {
 
 #[cfg(test)]
 mod tests {
-    use super::super::tests::{LAYOUT, address, setup};
     use super::*;
+    use crate::protocol::tests::{LAYOUT, address, setup};
     use wire::{ListedNode, MemberList};
 
     /// Why the new learner of node 2 ends when the leader refuses it. The node has had its id since this version.
     fn is_refused(since: u32) -> Option<Stop> {
         let (learner, leader) = (setup(Role::Learner, 2, 9), setup(Role::Proposer, 1, 5).me);
-        let nodes = alloc::vec![ListedNode { since, ..crate::members::founder(2, "db5".into(), [0, 0]) }];
+        let nodes =
+            alloc::vec![ListedNode { since, ..crate::protocol::members::founder(2, "db5".into(), [0, 0]) }];
         let mut out = Outbox::new(LAYOUT, learner.me);
         out.follow_members(&MemberList { log: 7, version: 4, nodes, ..MemberList::default() });
         let verdict = Admission::new(learner.me, IdVerdict::Taken, address(Role::Learner, 2), 10);

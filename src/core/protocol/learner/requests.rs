@@ -1,11 +1,11 @@
 //! When a learner asks for control entries: the saved position of its replica, or a tool's command.
 
-use super::safety::epochs::Listing;
-use super::safety::learned_log::LearnedLog;
-use super::safety::succession::LogPhase;
-use super::safety::value_list::Position;
-use super::{Nanos, Outbox, To};
 use crate::limits::MS;
+use crate::protocol::safety::epochs::Listing;
+use crate::protocol::safety::learned_log::LearnedLog;
+use crate::protocol::safety::succession::LogPhase;
+use crate::protocol::safety::value_list::Position;
+use crate::protocol::{Nanos, Outbox, To};
 use wire::{Control, Request, Role, ServiceName};
 
 /// How often a learner repeats a request.

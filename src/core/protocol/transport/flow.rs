@@ -15,13 +15,13 @@
 use alloc::boxed::Box;
 use alloc::vec;
 
-use super::notice::Notice;
-use super::outbox::Outbox;
-use super::{Nanos, To};
 use crate::limits::{
     ACCEPTORS_MAX, CREDIT_SHARE, GUEST_BEAT, MS, PACKET_COST, PATIENCE, RECEIVERS_MAX, SERVER_PATIENCE,
 };
-use crate::node::are_siblings;
+use crate::protocol::kinship::are_siblings;
+use crate::protocol::notice::Notice;
+use crate::protocol::outbox::Outbox;
+use crate::protocol::{Nanos, To};
 use core::net::SocketAddr;
 use wire::Room;
 use wire::{Ballot, ProcessId, Report, Role};

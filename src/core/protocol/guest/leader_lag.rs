@@ -4,14 +4,14 @@
 //! leader steps down once it has heard no majority for the suspicion time, so its lag cannot last
 //! twice as long.
 
-use super::Nanos;
 use crate::limits::MS;
+use crate::protocol::Nanos;
 
 /// However short `suspect` is, a process that asks a leader in vain hears it within this time.
 const GAP_MIN: Nanos = 1_000 * MS;
 
 #[derive(Default)]
-pub(super) struct LeaderLag(Option<Stretch>);
+pub struct LeaderLag(Option<Stretch>);
 
 #[derive(Clone, Copy)]
 struct Stretch {

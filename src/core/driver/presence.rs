@@ -25,9 +25,9 @@ mod crowd;
 use alloc::boxed::Box;
 
 use super::senders::{places, table_len};
-use super::sending::rto::NEAR;
-use super::{Nanos, Outbox, TIMERS, To};
 use crate::limits::{GUEST_PERIOD, MS};
+use crate::protocol::transport::sending::rto::NEAR;
+use crate::protocol::{Nanos, Outbox, TIMERS, To};
 use crate::pure_std::DefaultHasher;
 use core::hash::{Hash, Hasher};
 use core::net::SocketAddr;

@@ -7,7 +7,7 @@
 use super::SECOND;
 use crate::limits::MS;
 use crate::protocol::Nanos;
-use crate::protocol::sending::rto::PROBE_PACKETS;
+use crate::protocol::transport::sending::rto::PROBE_PACKETS;
 
 /// The loss is judged in periods with at least this length, and so many round trips.
 const PERIOD: Nanos = 100 * MS;

@@ -5,12 +5,12 @@ use alloc::collections::BTreeMap;
 use alloc::vec;
 use alloc::vec::Vec;
 
-use super::Nanos;
-use super::flow::{cost, share};
-use super::outbox::{Outbox, To};
-use super::safety::proposals::EntryLog;
-use super::safety::sessions::Sessions;
 use crate::limits::SESSIONS;
+use crate::protocol::Nanos;
+use crate::protocol::outbox::{Outbox, To};
+use crate::protocol::safety::proposals::EntryLog;
+use crate::protocol::safety::sessions::Sessions;
+use crate::protocol::transport::flow::{cost, share};
 use core::net::SocketAddr;
 use wire::{
     Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, MIGRATION, Role, SPAN_MAX, SessionStatus, flags,

@@ -8,7 +8,7 @@
 
 use super::{Nanos, Outbox};
 use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS, US};
-use crate::protocol::sending::congestion::{Controller, NOISE};
+use crate::protocol::transport::sending::congestion::{Controller, NOISE};
 
 /// The queue that an answer may cause on a short path.
 const ANSWER_TIME: Nanos = 20 * MS;

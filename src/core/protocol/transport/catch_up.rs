@@ -19,11 +19,11 @@ mod source;
 mod stream;
 
 use super::flow::{cost, share};
-use super::outbox::LocalLog;
-use super::random::Random;
 use super::sending::rto::PROBE_PACKETS;
-use super::{Nanos, Notice, Outbox, Setup, To};
 use crate::limits::{CATCH_UP_MAX, MS, STREAM_MAX, US};
+use crate::protocol::outbox::LocalLog;
+use crate::protocol::random::Random;
+use crate::protocol::{Nanos, Notice, Outbox, Setup, To};
 use alloc::boxed::Box;
 use patience::Patience;
 use request_pace::{PartialAnswer, RequestPace};

@@ -5,7 +5,7 @@
 
 use super::Nanos;
 use crate::limits::MS;
-use crate::protocol::sending::congestion::policer::Policer;
+use crate::protocol::transport::sending::congestion::policer::Policer;
 
 /// The policer gets instances in place of bytes, and counts so many as one packet. That raises its lowest pace,
 /// because a leader with a full link also leaves out most of an answer, and the next one may come from a free link.

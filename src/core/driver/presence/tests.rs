@@ -54,11 +54,9 @@ fn whoever_does_not_answer_is_asked_where_packets_can_go() {
 /// The questions that a learner sends to an acceptor that does not answer, by millisecond.
 fn questions_of_learner(is_crowded: Option<bool>, awaits_log_end: bool, secret: u64) -> Vec<(u64, To)> {
     let (setup, acceptor) = (setup(Role::Learner, 1, 9), setup(Role::Acceptor, 2, 5).me);
-    let (mut presence, mut out) =
-        (Presence::new(setup.me, 5_000 * MS, secret), Outbox::new(setup.layout, setup.me));
+    let mut presence = Presence::new(setup.me, 5_000 * MS, secret);
     let traits = wire::traits::PLAIN | wire::traits::QUIET;
-    out.publish_guest(GuestState { traits, is_settled: false, is_crowded, awaits_log_end });
-    presence.set_guest_state(out.guest());
+    presence.set_guest_state(GuestState { traits, is_settled: false, is_crowded, awaits_log_end });
     let beat = TestPacket::new(acceptor, Stamp::default(), &Hello { answered: 0.into() }, &[]);
     let step = |ms: u64| {
         if ms % 100 == 1 {

@@ -4,11 +4,9 @@
 //! command can be interrupted and repeated. A [learner](crate::protocol::learner::Learner::begin_command)
 //! carries it. [`crate::protocol::safety::epochs`] explains the protocol.
 
-mod query;
 mod refusal;
 mod whereabouts;
 
-pub use query::{SETTINGS_MAX, SettingsQuery};
 pub use refusal::ChangeRefusal;
 pub use whereabouts::{Location, SeatClaim, Whereabouts};
 

@@ -3,20 +3,20 @@
 //! A leader sends instances, a client sends entries, and a process that catches up over a long path asks
 //! for instances. Each has one [`Sender`], which knows such an *item* by its number.
 
-pub(super) mod congestion;
+pub(in crate::protocol) mod congestion;
 pub mod rto;
 mod sendings;
 
-use super::{Nanos, Outbox};
+use crate::protocol::{Nanos, Outbox};
 use congestion::Controller;
 use rto::{PROBE_PACKETS, Rto};
 use sendings::{Sending, Sendings};
 
 /// The items that a timeout repeats.
-pub(super) type Probes = heapless::Vec<u64, PROBE_PACKETS>;
+pub(in crate::protocol) type Probes = heapless::Vec<u64, PROBE_PACKETS>;
 
 /// What a process knows about one path, and about the items that it has sent on it.
-pub(super) struct Sender {
+pub(in crate::protocol) struct Sender {
     pub path: Controller,
     pub rto: Rto,
     pub sendings: Sendings,

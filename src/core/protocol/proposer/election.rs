@@ -5,10 +5,10 @@
 //! campaigns during a term, unless its owner offers the lead to a better proposer. After a term the
 //! proposers take turns by rank.
 
-use super::Nanos;
-use super::notice::{CampaignCause as Cause, Notice};
-use super::outbox::Outbox;
 use crate::limits::{ACCEPTORS_MAX, PEERS_MAX};
+use crate::protocol::Nanos;
+use crate::protocol::notice::{CampaignCause as Cause, Notice};
+use crate::protocol::outbox::Outbox;
 use core::cmp::Ordering;
 use wire::{Ballot, Body, MemberList, Packet, ProcessId, Reach, flags};
 

@@ -192,7 +192,7 @@ fn a_receiver_that_does_not_read_holds_the_leader_back_for_a_bounded_time_and_ma
 
 #[test]
 fn a_node_is_soon_bypassed_with_its_replica_which_still_holds_back_trimming() {
-    let (mut bench, mut tag) = (Bench::with_acceptors(), crate::node::NodeTag::new(0));
+    let (mut bench, mut tag) = (Bench::with_acceptors(), crate::protocol::kinship::NodeTag::new(0));
     let node = [Role::Learner, Role::Acceptor, Role::Proposer].map(|role| ProcessId {
         role,
         id: 3,

@@ -7,9 +7,9 @@
 
 use super::{Missing, Nanos, Outbox};
 use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS, STREAM_MAX};
-use crate::protocol::sending::Sender;
-use crate::protocol::sending::congestion::Controller;
-use crate::protocol::sending::rto::Rto;
+use crate::protocol::transport::sending::Sender;
+use crate::protocol::transport::sending::congestion::Controller;
+use crate::protocol::transport::sending::rto::Rto;
 use wire::Range;
 
 /// The least time between two requests, in which the receiver can read the answer to the first.
