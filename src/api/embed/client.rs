@@ -239,6 +239,15 @@ impl Client {
         self.session()?.hub.reload_keys()
     }
 
+    /// Lets the busy client poll for up to this long before it sleeps. The client of a node does so for
+    /// all roles of that node.
+    ///
+    /// # Errors
+    /// As [`Node::set_spin`](super::Node::set_spin), which says when this helps.
+    pub fn set_spin(&self, time: Duration) -> Result<(), Error> {
+        self.session()?.hub.set_spin(time)
+    }
+
     /// Waits until a value is decided, and so are all that were submitted before it.
     ///
     /// # Errors

@@ -21,7 +21,7 @@ use super::sync::{Condvar, Mutex, MutexGuard};
 use super::{Error, Failure, FailureKind, lock, spawn};
 use lease::Lease;
 use paxos_engine::logging as log;
-use paxos_engine::poller::{Events, Poller};
+use paxos_engine::poller::{Events, Poller, check_spin};
 use paxos_engine::reactor::Reactor;
 use std::cell::Cell;
 use std::ops::Deref;
@@ -228,6 +228,11 @@ impl Hub {
         self.refuse_reentry()?;
         let reloaded = self.lock().running().map_err(Failure::into_error)?.reload_keys();
         reloaded.map_err(|error| Error::Configuration(error.to_string()))
+    }
+
+    /// Sets the spin of whichever thread waits for the reactor. It takes no lock, so a callback may call it.
+    pub fn set_spin(&self, time: Duration) -> Result<(), Error> {
+        check_spin(time).map(|()| self.poller.set_spin(time)).map_err(Error::Configuration)
     }
 
     /// Returns whether the next turn is due at once.

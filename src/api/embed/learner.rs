@@ -157,6 +157,15 @@ impl Learner {
     pub fn reload_keys(&mut self) -> Result<(), Error> {
         self.subscription.get_mut().map_err(Failure::into_error)?.reload_keys()
     }
+
+    /// Lets a busy [`Learner::receive`] poll for up to this long before it sleeps. The learner of a node sets that
+    /// for the node's thread instead.
+    ///
+    /// # Errors
+    /// As [`Node::set_spin`](super::Node::set_spin), which says when this helps.
+    pub fn set_spin(&self, time: Duration) -> Result<(), Error> {
+        self.subscription.get().map_err(Failure::into_error)?.hub().set_spin(time)
+    }
 }
 
 impl AsFd for Learner {

@@ -16,6 +16,7 @@ use paxos_engine::reactor::{Reactor, ReactorOwner};
 use std::fmt;
 use std::path::{self, Path, PathBuf};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 /// An acceptor and a proposer in this process, and with them a replica, or a client and a learner.
 ///
@@ -156,6 +157,16 @@ impl Node {
             .iter()
             .try_for_each(|secrets| lock(secrets).reload())
             .map_err(Error::Configuration)
+    }
+
+    /// Lets the busy node poll for up to this long before it sleeps, for all its roles. That speeds up durable
+    /// calls, but can take a whole core, and can slow volatile calls down. Try 300 µs. Zero turns it off, which is
+    /// the default. The setting is never stored.
+    ///
+    /// # Errors
+    /// [`Error::Configuration`] when the time is longer than 1 ms. The earlier time stays in use.
+    pub fn set_spin(&self, time: Duration) -> Result<(), Error> {
+        self.hub.get().map_err(Failure::into_error)?.set_spin(time)
     }
 
     /// Hands the lead over, ends all roles, and releases the ports and the log. Close a replica first,

@@ -43,6 +43,13 @@ impl Poller {
         Ok(())
     }
 
+    /// A wait that spins ends like one that sleeps.
+    pub fn set_spin(&self, _: Duration) {}
+
+    pub fn spin(&self) -> Duration {
+        Duration::ZERO
+    }
+
     pub fn set_readable(&self, is_readable: bool) {
         lock(&self.state).is_readable = is_readable;
         self.changed.notify_all();
@@ -62,4 +69,8 @@ impl Poller {
         (state.has_waiter, state.is_notified, events.0) = (false, false, state.is_readable);
         Ok(events.0.into())
     }
+}
+
+pub fn check_spin(_: Duration) -> Result<(), String> {
+    unreachable!("no scenario spins")
 }

@@ -226,6 +226,11 @@ impl Subscription {
         self.hub.reload_keys()
     }
 
+    /// The hub that runs the learner.
+    pub fn hub(&self) -> &HubOwner {
+        &self.hub
+    }
+
     /// That of the cluster in which it is now.
     pub fn config(&self) -> Config {
         self.config.clone()

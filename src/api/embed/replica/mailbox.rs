@@ -23,6 +23,8 @@ pub enum Message {
     /// See [`paxos_core::replica::Replica::upgrade`].
     Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
     ReloadKeys(Sender<Result<(), Error>>),
+    /// The client has a new spin time, which the learner should have too.
+    SpinChanged,
     Written(io::Result<u64>),
     /// The state was copied for a digest, which the saver should compute.
     Copied(ComparisonJob),
