@@ -133,7 +133,7 @@ def await_gateway(url):
         except ConnectionError:
             return False
 
-    wait_for(is_ready, f"the gateway at {url}")
+    wait_for(f"the gateway at {url}", is_ready)
 
 
 def answers(server, url, requests, first=""):

@@ -9,14 +9,14 @@ import http.client
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import tempfile
-import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
+
+from cluster import BaseCluster, Waiter
 
 HERE = Path(__file__).resolve().parent
 FIXTURES = HERE / "fixtures"
@@ -37,6 +37,7 @@ DURABLE = MULTICAST + "data d%i\n"
 # The name of a mount marker depends on this path, which is the same wherever a fixture is unpacked.
 DATA_ON_VOLUME = "/proc/self/cwd/volume/data-1"
 TIMEOUT = 180
+wait_for = Waiter(TIMEOUT)
 # Multiplies the counts of the long modules.
 SCALE = int(os.environ.get("SCALE", "1"))
 
@@ -131,17 +132,6 @@ def package(build: Path) -> Path:
     return directory
 
 
-def wait_for(condition, what):
-    deadline = time.monotonic() + TIMEOUT
-    while True:
-        begin = time.monotonic()
-        if condition():
-            return
-        assert time.monotonic() < deadline, f"waited in vain for {what}"
-        # A costly condition, such as one that runs a program, must not keep a processor busy.
-        time.sleep(min(max(4 * (time.monotonic() - begin), 0.01), 0.2))
-
-
 def lines(prefix, count):
     return b"".join(b"%s %d\n" % (prefix, number) for number in range(count))
 
@@ -170,39 +160,20 @@ def contents(directory):
     return {path.name: digest(path) for path in directory.iterdir() if path.name != "lock"}
 
 
-class Cluster:
+class Cluster(BaseCluster):
     """A temporary directory with a paxos.conf, and the processes that run in it."""
 
     def __init__(self, conf=None, fixture=None, without=()):
         """Without `conf` or `fixture` the directory is empty, for `init`. `without` is left out."""
-        self.temporary = tempfile.TemporaryDirectory(prefix="paxos-compat-")
-        self.path = Path(self.temporary.name)
-        self.processes = {}
+        super().__init__("compat", wait_for)
         if fixture:
             files = [path for path in unpacked(fixture).iterdir() if path.name not in without]
             subprocess.run(["cp", "--archive", *files, self.path], check=True)
         elif conf:
             (self.path / "paxos.conf").write_text(conf)
 
-    def __enter__(self):
-        return self
-
-    def __exit__(self, failure, *_):
-        self.stop(how=signal.SIGKILL)
-        if failure:
-            for log in sorted(self.path.glob("*.err")):
-                print(f"--- {log.name}", *log.read_text().splitlines()[-6:], sep="\n")
-        self.temporary.cleanup()
-
     def read(self, name):
         return (self.path / name).read_bytes()
-
-    def spawn(self, name, command, **options):
-        """Starts a process, which prints to NAME.out and NAME.err."""
-        with open(self.path / f"{name}.out", "wb") as out, open(self.path / f"{name}.err", "wb") as err:
-            options = {"stdin": subprocess.DEVNULL, "stdout": out, "stderr": err} | options
-            self.processes[name] = subprocess.Popen(command, cwd=self.path, **options)
-        return self.processes[name]
 
     def init(self, build, nodes, arguments=""):
         self.run(build, f"paxos init {arguments}" + nodes * " 127.0.0.1")
@@ -224,33 +195,12 @@ class Cluster:
         self.start(build, "proposer", 1)
 
     def says(self, name, text, stream="err"):
-        def has_said():
-            status = self.processes[name].poll()
-            found = text in self.read(f"{name}.{stream}")
-            assert found or status is None, f"{name} exited with {status} before it said {text}"
-            return found
-
-        wait_for(has_said, f"{name} to say {text}")
-
-    def stop(self, *names, how=signal.SIGTERM):
-        """Stops these processes, or all."""
-        stopped = [self.processes.pop(name) for name in names or list(self.processes)]
-        for process in stopped:
-            process.send_signal(how)
-        for process in stopped:
-            process.wait(TIMEOUT)
-            if process.stdin:
-                process.stdin.close()
+        self.processes[name].logs(text.decode(), self.path / f"{name}.{stream}")
 
     def run(self, build, line, status=0, **options):
         """Runs a command line to its end. With `status=None` it may exit as it likes."""
         program, *arguments = line.split()
-        options = {"stdout": subprocess.PIPE, "stderr": subprocess.PIPE, "timeout": TIMEOUT} | options
-        if "stdin" not in options:
-            options.setdefault("input", b"")
-        result = subprocess.run([build / program, *arguments], cwd=self.path, check=False, **options)
-        assert status in (None, result.returncode), f"{line}: {result.returncode}: {result.stderr[-2000:]}"
-        return result
+        return self.execute([build / program, *arguments], status, **options)
 
     def submit(self, build, client, values):
         self.run(build, f"paxos client {client} paxos.conf", input=values)

@@ -179,7 +179,7 @@ class Data(unittest.TestCase):
         cluster.says("acceptor1", b"data: ")
         # The renames at the end are too brief for a random time to hit them often.
         deadline = time.monotonic() + chance.uniform(0, 1.5 * duration)
-        wait_for(lambda: is_verified() or time.monotonic() > deadline, "the time to kill")
+        wait_for("the time to kill", lambda: is_verified() or time.monotonic() > deadline)
         if is_verified():
             time.sleep(chance.uniform(0, 0.03))
         cluster.stop(how=signal.SIGKILL)
@@ -260,7 +260,7 @@ class Data(unittest.TestCase):
             cluster.serve(CURRENT, [1])
             submit(cluster, CURRENT, 1_400_000)
             # A thread deletes trimmed segments, and may still be at work when the client exits.
-            wait_for(lambda: not (cluster.path / "d1/00000003.log").exists(), "the trimming of the raise")
+            wait_for("the trimming of the raise", lambda: not (cluster.path / "d1/00000003.log").exists())
             cluster.stop(how=signal.SIGKILL)
             self.refuses(cluster, PREVIOUS)
 

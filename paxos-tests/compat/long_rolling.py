@@ -66,7 +66,7 @@ class Load:
     def finish(self):
         self.ending.set()
         assert self.client.wait(TIMEOUT) == 0
-        wait_for(lambda: len(self.delivered) >= len(self.sent), "the last values")
+        wait_for("the last values", lambda: len(self.delivered) >= len(self.sent))
         self.cluster.stop(f"learner{self.number}")
         self.threads[1].join()
         assert self.delivered == self.sent, "each value is delivered once, in its client's order"
@@ -77,7 +77,7 @@ def advance(*loads):
     for load in loads:
         load.quota = len(load.sent) + 1000
     goals = {load: len(load.sent) + 200 for load in loads}
-    wait_for(lambda: all(len(load.delivered) >= goal for load, goal in goals.items()), "new values")
+    wait_for("new values", lambda: all(len(load.delivered) >= goal for load, goal in goals.items()))
 
 
 def configure(cluster, suspect):
@@ -100,7 +100,7 @@ def await_server(cluster, role, number):
         }
         return back >= ({"acceptor", "proposer"} if role == "node" else {role})
 
-    wait_for(is_back, f"{role} {number}")
+    wait_for(f"{role} {number}", is_back)
 
 
 class Rolling:
@@ -171,7 +171,7 @@ class Rolling:
         return max(one["level"] for one in report["processes"]) > self.level
 
     def upgrade(self, cluster):
-        wait_for(lambda: cluster.run(CURRENT, "paxos upgrade paxos.conf", None).returncode == 0, "the raise")
+        wait_for("the raise", lambda: cluster.run(CURRENT, "paxos upgrade paxos.conf", None).returncode == 0)
 
     def compare(self, cluster, loads, calls):
         """All learners have seen one order."""
@@ -268,7 +268,7 @@ class From04(From03):
             next(iter(services)).ask("count")
             return all(service.look()["agrees"] for service in services)
 
-        wait_for(have_compared, "equal digests")
+        wait_for("equal digests", have_compared)
 
 
 class From05(From04):
@@ -318,7 +318,7 @@ class From05(From04):
                 if is_mixed and kind == "ledger" and self.level < 6:
                     have_compared()
                 else:
-                    wait_for(have_compared, "equal digests")
+                    wait_for("equal digests", have_compared)
                 first, second = (service.look() for service in services.values())
                 self.assertEqual((first["state"], first["events"]), (second["state"], second["events"]))
                 self.assertEqual(first["digest"], second["digest"])

@@ -92,14 +92,14 @@ def kill_under_load(cluster, build, clients):
         (cluster.path / f"input{client}").write_bytes(lines(b"%d" % client * 900, 5000))
         with open(cluster.path / f"input{client}") as values:
             cluster.start(build, "client", client, "--rate", "1000", stdin=values)
-    wait_for(lambda: len(cluster.read("learner8.out")) > 200_000, "some values")
+    wait_for("some values", lambda: len(cluster.read("learner8.out")) > 200_000)
     cluster.stop(how=signal.SIGKILL)
     (cluster.path / "order").write_bytes(cluster.read("learner8.out"))
 
 
 def start_archiver(cluster: Cluster, build: Path) -> None:
     cluster.spawn("archiver", [build / "paxos", "backup", "paxos.conf", "archive", "--follow"])
-    wait_for(lambda: any(cluster.path.glob("archive/full-*")), "a full backup")
+    wait_for("a full backup", lambda: any(cluster.path.glob("archive/full-*")))
 
 
 def stopped(build, archive):
@@ -133,7 +133,7 @@ def replica(build, archive):
         cluster.serve(build, [1])
         cluster.counter(build, calls=18, size=1 << 20)
         cluster.says("counter", b"18\n", "out")
-        wait_for((cluster.path / "state/snapshot").exists, "a snapshot")
+        wait_for("a snapshot", (cluster.path / "state/snapshot").exists)
         cluster.stop()
         pack(cluster, archive, "d?", "state")
 
@@ -275,7 +275,7 @@ def positions(build, archive):
         (cluster.path / "input").write_bytes(lines(b"value", 500))
         cluster.run(build, "paxos client 4 paxos.conf --resume", input=lines(b"value", 300))
         cluster.order(build, "--output stopped")
-        wait_for(lambda: b'"value 299"' in cluster.read("killed.json"), "the last value")
+        wait_for("the last value", lambda: b'"value 299"' in cluster.read("killed.json"))
         cluster.stop("learner5", how=signal.SIGKILL)
         cluster.submit(build, 6, b"unread\n")
         cluster.order(build)

@@ -48,7 +48,7 @@ if [[ $1 == build ]]; then
     exit
 fi
 need_programs
-export PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1
+export PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$suite/lib
 if [[ $1 == record ]]; then build_releases "${2:?usage: run.sh record VERSION}"; fi
 if [[ " $*" =~ \ long_(data|rolling) ]]; then build_releases "${ONLY_RELEASE-}"; fi
 

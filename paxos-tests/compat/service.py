@@ -31,7 +31,7 @@ class Program:
 
         self.asked += 1
         self.process.stdin.write(f"{line}\n".encode())
-        wait_for(has_answered, f"{self.name} to answer `{line}`")
+        wait_for(f"{self.name} to answer `{line}`", has_answered)
         return self.cluster.read(f"{self.name}.out").decode().splitlines()[-1]
 
     def expect(self, line, expected):
@@ -43,7 +43,7 @@ class Program:
         assert self.process.wait(TIMEOUT) == 0
 
     def await_state(self, **expected):
-        wait_for(lambda: expected.items() <= self.look().items(), f"{self.name} to have {expected}")
+        wait_for(f"{self.name} to have {expected}", lambda: expected.items() <= self.look().items())
 
 
 class Service(Program):
@@ -198,12 +198,12 @@ def await_early_save(directory: Path) -> None:
         # A save follows a change within five seconds.
         return file.exists() and time.time() - max(begun, file.stat().st_mtime) > 5
 
-    wait_for(is_last, f"an early save in {directory}")
+    wait_for(f"an early save in {directory}", is_last)
 
 
 def await_archived(cluster: Cluster, build: Path, line: bytes) -> None:
     """Waits until the directory `archive` holds this value."""
     command = "paxos history archive --format value"
     wait_for(
-        lambda: b"\n" + line in cluster.run(build, command, status=None).stdout, f"{line!r} to be archived"
+        f"{line!r} to be archived", lambda: b"\n" + line in cluster.run(build, command, status=None).stdout
     )

@@ -242,7 +242,7 @@ def outputs(cluster, build):
         wanted = ("quantile", "paxos_compared", "role=client,id", "role=learner,id", "role=proposer,id")
         return all(any(part in sample for sample in samples) for part in wanted)
 
-    wait_for(has_seen_everything, "metrics of all roles")
+    wait_for("metrics of all roles", has_seen_everything)
     yield from samples
     for line in "status paxos.conf", "doctor paxos.conf --seconds 1", "log verify d1":
         yield from fields(line.split()[0], cluster.run(build, f"paxos {line} --json", status=None).stdout)
@@ -273,7 +273,7 @@ def node_outputs(build):
             facts.update(fact for fact in fields("status", status) if ".replica." in fact)
             return all(any(part in fact for fact in facts) for part in (".saved", "saved_instance role"))
 
-        wait_for(has_seen_the_replica, "the status and the metrics of a replica")
+        wait_for("the status and the metrics of a replica", has_seen_the_replica)
         facts.update(archive_outputs(cluster, build))
         cluster.stop()
         return facts | {
@@ -285,7 +285,7 @@ def archive_outputs(cluster: Cluster, build: Path) -> set[str]:
     options = ["--follow", "--metrics", "archive.prom"]
     cluster.spawn("archiver", [build / "paxos", "backup", "paxos.conf", "archive", *options])
     path = cluster.path / "archive.prom"
-    wait_for(lambda: path.exists() and b"\npaxos_archive_last_full" in path.read_bytes(), "a full backup")
+    wait_for("a full backup", lambda: path.exists() and b"\npaxos_archive_last_full" in path.read_bytes())
     history = cluster.run(build, "paxos history archive --format json").stdout
     return {*metric_facts(path.read_text()), *fields("history", history)}
 

@@ -250,7 +250,7 @@ class Nodes(unittest.TestCase):
             listed = cluster.run(CURRENT, "paxos member list paxos.conf --json").stdout
             return not any(differences(recorded, json.loads(listed)))
 
-        wait_for(has_the_recorded_list, f"the members {recorded}")
+        wait_for(f"the members {recorded}", has_the_recorded_list)
         cluster.join(CURRENT, 4, "127.0.0.1:7200")
         cluster.run(CURRENT, f"paxos ready 4 paxos.conf --spare --wait {TIMEOUT}s")
         cluster.stop("node3")

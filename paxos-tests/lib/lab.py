@@ -3,13 +3,15 @@
 import itertools
 import os
 import re
+import signal
 import subprocess
-import tempfile
-import time
 from pathlib import Path
+
+from cluster import BaseCluster, Waiter
 
 PAXOS = os.environ["PAXOS_BIN"]
 TIMEOUT = 40
+wait_for = Waiter(TIMEOUT, pause=0.01)
 FAST = "heartbeat 200ms\nsuspect 1s\n"
 SERIAL = itertools.count()
 
@@ -20,38 +22,8 @@ def sh(script, prefix=()):
     subprocess.run([*prefix, "sh", "-ec", script], check=True)
 
 
-def wait_for(what, condition, timeout=TIMEOUT):
-    end = time.monotonic() + timeout
-    while not condition():
-        assert time.monotonic() < end, f"timed out waiting until {what}"
-        time.sleep(0.01)
-
-
 def values(tag, count, width=200):
     return "".join(f"{tag} {n}".ljust(width - 1, ".") + "\n" for n in range(count))
-
-
-class Process:
-    def __init__(self, host, words, stdin, program):
-        name = f"{next(SERIAL):04}-h{host.number}-{words[0]}"
-        self.out, self.err = (host.lab.dir / f"{name}.{end}" for end in ("out", "err"))
-        with self.out.open("w") as out, self.err.open("w") as err:
-            command = [*host.enter, program, *map(str, words)]
-            self.child = subprocess.Popen(command, stdin=stdin, stdout=out, stderr=err)
-
-    def runs(self):
-        return self.child.poll() is None
-
-    def stop(self):
-        self.child.terminate()
-        self.child.wait(TIMEOUT)
-
-    def prints(self, text):
-        wait_for(f"{self.out.name} is complete", lambda: self.out.stat().st_size >= len(text))
-        assert self.out.read_text() == text, f"{self.out.name} has other values"
-
-    def logs(self, text):
-        wait_for(f"{self.err.name} says {text!r}", lambda: text in self.err.read_text())
 
 
 class Host:
@@ -75,7 +47,7 @@ class Host:
         sh(script, self.enter)
 
     def etc(self, name, text):
-        path = self.lab.dir / f"h{self.number}-{name}"
+        path = self.lab.path / f"h{self.number}-{name}"
         path.write_text(text)
         return path
 
@@ -88,44 +60,39 @@ class Host:
         return self
 
     def start(self, *words, stdin=subprocess.DEVNULL, program=PAXOS):
-        process = Process(self, words, stdin, program)
+        name = f"{next(SERIAL):04}-h{self.number}-{words[0]}"
+        process = self.lab.spawn(name, [*self.enter, program, *words], stdin=stdin)
         self.processes.append(process)
         return process
 
     def submit(self, conf, text, program=PAXOS):
         client = self.start("client", next(SERIAL), conf, stdin=subprocess.PIPE, program=program)
-        client.child.communicate(text.encode(), TIMEOUT)
-        assert client.child.returncode == 0, f"{client.err.name}: the client failed"
+        client.communicate(text.encode(), TIMEOUT)
+        assert client.returncode == 0, f"{client.err.name}: the client failed"
         return text
 
     def kill(self):
         for process in self.processes:
-            process.child.kill()
-            process.child.wait()
+            process.stop(signal.SIGKILL)
 
     def power_off(self):
         sh(f"ip link set {self.port} down")
         self.kill()
 
 
-class Lab:
-    def __enter__(self):
+class Lab(BaseCluster):
+    def __init__(self):
+        super().__init__("lab", wait_for)
         os.environ["RESOLV_MULTI"] = "on"  # all lines of a name in /etc/hosts count
-        self.temporary = tempfile.TemporaryDirectory()
-        self.dir, self.hosts = Path(self.temporary.name), []
-        self.bridge = f"br{next(SERIAL)}"
+        self.hosts, self.bridge = [], f"br{next(SERIAL)}"
         subprocess.run([Path(__file__).with_name("switch.sh"), self.bridge], check=True)
-        return self
 
-    def __exit__(self, failure, *_):
+    def close(self):
+        super().close()
         for host in self.hosts:
-            host.kill()
             host.holder.kill()
             host.holder.communicate()
         sh("; ".join(f"ip link delete {self.bridge}{part}" for part in ("-uplink", "-router", "")))
-        for log in sorted(self.dir.glob("*.err")) if failure else []:
-            print(log.name, *log.read_text().splitlines()[-6:], sep="\n    ")
-        self.temporary.cleanup()
 
     def host(self):
         self.hosts.append(Host(self, len(self.hosts) + 1))
@@ -141,7 +108,7 @@ class Lab:
         def listed(hosts, port):
             return " ".join(f"{n}={host}:{port}" for n, host in enumerate(hosts, 1))
 
-        path = self.dir / f"{next(SERIAL)}.conf"
+        path = self.path / f"{next(SERIAL)}.conf"
         path.write_text(
             "clients unicast 5000\nlearners unicast 8000\n"
             f"proposers unicast {listed(spellings[:2], 6000)}\n"

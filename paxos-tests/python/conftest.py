@@ -95,7 +95,7 @@ def config(silent, node):
 @pytest.fixture
 def program(silent, monkeypatch):
     """Starts Python code in a process of its own, which has the machines and `conf`."""
-    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent))
+    monkeypatch.setenv("PYTHONPATH", str(Path(__file__).parent), prepend=os.pathsep)
     started = []
 
     def start(code):

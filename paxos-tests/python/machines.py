@@ -1,8 +1,7 @@
 """What the tests share."""
 
-import time
-
 import paxos
+from cluster import Waiter
 
 LONG = 30
 
@@ -34,7 +33,4 @@ def configure(port, nodes=1, **settings):
 
 
 def until(condition):
-    deadline = time.monotonic() + LONG
-    while not condition():
-        assert time.monotonic() < deadline, "it does not happen"
-        time.sleep(0.005)
+    Waiter(LONG, pause=0.005)("the condition holds", condition)

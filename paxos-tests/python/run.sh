@@ -30,7 +30,7 @@ if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
 fi
 # Only those faults change the firewall.
 if [[ " $*" == *" --faults"* ]]; then required=1 enter_private_net; fi
-export PYTHONPYCACHEPREFIX=$tools/bytecode
+export PYTHONPATH=$suite/lib PYTHONPYCACHEPREFIX=$tools/bytecode
 cd "$tools"
 ((${#stub_tools[@]} == 0)) || bin/python -m mypy.stubtest paxos._native
-run_in_memory bin/python -m pytest -q -p no:cacheprovider --rootdir "$here" -o faulthandler_timeout=0 -o "pythonpath=$suite/lib" "$here" "$@"
+run_in_memory bin/python -m pytest -q -p no:cacheprovider --rootdir "$here" -o faulthandler_timeout=0 "$here" "$@"

@@ -7,6 +7,7 @@ import contextlib
 import functools
 import itertools
 import re
+import signal
 import subprocess
 import tempfile
 import threading
@@ -14,7 +15,8 @@ import time
 from collections.abc import Sequence
 from pathlib import Path
 
-from lab import TIMEOUT, Host, Lab, Process, values, wait_for
+from cluster import Process
+from lab import TIMEOUT, Host, Lab, values, wait_for
 from router import Router, Shape
 
 from .builds import Build, Failure
@@ -38,7 +40,7 @@ def loss(stack: contextlib.ExitStack, transport: str, percent: str) -> Round:
             iptables -A INPUT -p udp -m statistic --mode random --probability {int(percent) / 100} -j DROP""")
     inputs = {id: values(f"c{id}", 10_000, 19) for id in (1, 2)}
     for id, text in inputs.items():
-        (lab.dir / f"values-{id}").write_text(text)
+        (lab.path / f"values-{id}").write_text(text)
     expected = "".join(inputs.values())
     ports, starting = itertools.cycle(range(10_000, 30_000, 4)), threading.Lock()
 
@@ -47,12 +49,12 @@ def loss(stack: contextlib.ExitStack, transport: str, percent: str) -> Round:
         started: list[tuple[Host, Process]] = []
         with starting:  # The processes of a cluster start together.
             port = next(ports)
-            conf = lab.dir / f"{port}.conf"
+            conf = lab.path / f"{port}.conf"
             conf.write_text(configuration(transport, port))
             for host, (role, id) in zip(hosts, ROLES, strict=True):
                 if (role, id) == ("client", 1):
                     begun = time.time()
-                with open(lab.dir / f"values-{id}" if role == "client" else "/dev/null") as stdin:
+                with open(lab.path / f"values-{id}" if role == "client" else "/dev/null") as stdin:
                     started.append((host, host.start(role, id, conf, stdin=stdin, program=program)))
         outputs = [process.out for _, process in started if "learner" in process.out.name]
 
@@ -105,7 +107,7 @@ def distant_learner(stack: contextlib.ExitStack) -> Round:
     def node_of(build: Build) -> Path:
         """Starts a node with the log, and returns its configuration."""
         host = free_hosts.pop()
-        conf: Path = lab.dir / host.name / "paxos.conf"
+        conf: Path = lab.path / host.name / "paxos.conf"
         start_nodes(build, [host], conf)
         host.submit(conf, log, build.programs / "paxos")
         router.reshape(host, Shape(ROUND_TRIP / 2, LINK_RATE, QUEUE))
@@ -135,7 +137,7 @@ def idle(stack: contextlib.ExitStack) -> Round:
     def run(builds: Sequence[Build]) -> list[list[float]]:
         sides = list(zip(builds, clusters, strict=True))
         figures: list[list[float]] = [[], []]
-        with tempfile.TemporaryDirectory(dir=lab.dir, ignore_cleanup_errors=True) as directory:
+        with tempfile.TemporaryDirectory(dir=lab.path, ignore_cleanup_errors=True) as directory:
             confs = [Path(directory, str(side), "paxos.conf") for side in (0, 1)]
 
             def submit_and_rest(text: str) -> None:
@@ -195,7 +197,7 @@ def check_ready(build: Build, hosts: list[Host], conf: Path) -> None:
 
 def mean_of_nodes(hosts: list[Host], file: str, pattern: str) -> float:
     """The mean of a number in /proc/PID/FILE. A node is the first process of its host."""
-    texts = [Path(f"/proc/{host.processes[0].child.pid}/{file}").read_text() for host in hosts]
+    texts = [Path(f"/proc/{host.processes[0].pid}/{file}").read_text() for host in hosts]
     numbers = [int(number) for text in texts for number in re.findall(pattern, text)]
     if len(numbers) != len(hosts):
         raise Failure("a node has exited")
@@ -217,7 +219,7 @@ def processes_of(hosts: list[Host]) -> list[tuple[Host, Process]]:
 def check_running(started: list[tuple[Host, Process]]) -> None:
     """Only a client may exit, and only with success."""
     for _, process in started:
-        status = process.child.poll()
+        status = process.poll()
         if status is not None and (status or "client" not in process.err.name):
             raise Failure(f"{process.err.stem} exited with status {status}")
 
@@ -225,8 +227,7 @@ def check_running(started: list[tuple[Host, Process]]) -> None:
 def clear(started: list[tuple[Host, Process]]) -> None:
     """Ends a good run. Its logs go too, so that a failure shows only its own."""
     for host, process in started:
-        process.child.kill()
-        process.child.wait()
+        host.lab.stop(process.name, how=signal.SIGKILL)
         process.out.unlink()
         process.err.unlink()
         host.processes.remove(process)

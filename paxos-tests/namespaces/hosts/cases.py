@@ -7,13 +7,13 @@ import subprocess
 import sys
 import time
 
+from cluster import Process
 from lab import (
     FAST,
     PAXOS,
     TIMEOUT,
     Host,
     Lab,
-    Process,
     await_members,
     sh,
     start_cluster,
@@ -42,14 +42,14 @@ def neighbour(lab, program=PAXOS):
     # A process of the previous release joins the first log that it hears of.
     paused = members[2:] if program != PAXOS else []
     for member in paused:
-        member.child.send_signal(signal.SIGSTOP)
+        member.send_signal(signal.SIGSTOP)
     newcomers = start_cluster(blue, theirs, program)
     members = members[2:] + newcomers
     foreign = blue[2].submit(theirs, "blue\n", program)
     await_members(newcomers)
     red[0].processes[-1].logs("in ballot")
     for member in paused:
-        member.child.send_signal(signal.SIGCONT)
+        member.send_signal(signal.SIGCONT)
     for n in range(5):
         order += red[2].submit(ours, f"red {n}\n")
     members[0].logs("belongs to another cluster")
@@ -131,7 +131,7 @@ def link_local(lab):
 
 
 def longest_pause(host, conf, learner, seconds):
-    client = host.start("client", 1, conf, stdin=subprocess.PIPE).child
+    client = host.start("client", 1, conf, stdin=subprocess.PIPE)
     size, longest, last = learner.out.stat().st_size, 0, None
     end = time.monotonic() + seconds
     while (now := time.monotonic()) < end:
@@ -175,7 +175,7 @@ def tunnel(lab: Lab) -> None:
 
     def finding() -> str:
         status = outside.start("status", conf)
-        status.child.wait(TIMEOUT)
+        status.wait(TIMEOUT)
         return " ".join(status.out.read_text().split()).partition("path-mtu")[2]
 
     wait_for("status names the path", lambda: f"to A3 at {hosts[2].v4}:7000" in finding())
@@ -195,7 +195,7 @@ def shaper(lab: Lab) -> None:
 
     def unsent() -> int:
         status = outside.start("status", conf, "--json")
-        status.child.wait(TIMEOUT)
+        status.wait(TIMEOUT)
         return sum(process["packets_unsent"] for process in json.loads(status.out.read_text())["processes"])
 
     outside.submit(conf, values("wide", 500, 1000))
@@ -210,7 +210,7 @@ class SharedHosts:
 
     def __init__(self, lab: Lab, addresses: list[str], may_send_igmp: bool = False) -> None:
         self.hosts = [lab.host().plug() for _ in range(3)]
-        self.conf, self.order = lab.dir / "paxos.conf", ""
+        self.conf, self.order = lab.path / "paxos.conf", ""
         self.rights = f"--bounding-set={'+' if may_send_igmp else '-'}net_raw"
         roles = ["clients", "proposers", "acceptors", "learners"]
         lines = "".join(f"{role} {addresses[n]} {5000 + n}\n" for n, role in enumerate(roles))
@@ -228,7 +228,7 @@ class SharedHosts:
     def deliver(self, after: str) -> None:
         """The next query is much further away than the timeout, so only a renewal helps."""
         begun = time.monotonic()
-        os.write(self.client.child.stdin.fileno(), f"{after}\n".encode())
+        os.write(self.client.stdin.fileno(), f"{after}\n".encode())
         self.order += f"{after}\n"
         for learner in self.learners:
             learner.prints(self.order)
@@ -267,7 +267,7 @@ def stopped_member(lab: Lab) -> None:
     """With CAP_NET_RAW, a process gets its groups back although another one never leaves them."""
     lan = SharedHosts(lab, FOUR_ADDRESSES, may_send_igmp=True)
     for learner in lan.learners[1:]:
-        learner.child.send_signal(signal.SIGSTOP)
+        learner.send_signal(signal.SIGSTOP)
     del lan.learners[1:]
     lan.interrupt(lan.hosts[1:], "down")
     lan.deliver("two lost links")

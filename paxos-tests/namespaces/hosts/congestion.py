@@ -26,7 +26,8 @@ from collections.abc import Iterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
-from lab import PAXOS, Host, Lab, Process, sh, wait_for
+from cluster import Process
+from lab import PAXOS, Host, Lab, sh, wait_for
 from router import DESTINATION, PROTOCOL, Router, Shape, Traffic
 
 DURATION, WARM_UP = float(os.environ.get("DURATION", 8)), 2
@@ -107,7 +108,7 @@ class Caller(Client):
         end = time.monotonic() + seconds
         while (now := time.monotonic()) < end:
             if self.decided() == self.calls:
-                os.write(self.process.child.stdin.fileno(), b"call\n")
+                os.write(self.process.stdin.fileno(), b"call\n")
                 self.calls, self.called_at = self.calls + 1, now
             time.sleep(0.02)
             self.longest_wait = max(self.longest_wait, time.monotonic() - self.called_at)
@@ -121,9 +122,9 @@ def importing(host: Host, conf: Path, *options: object) -> Iterator[Client]:
 
 
 def configure(lab: Lab, hosts: list[Host]) -> Path:
-    init = [PAXOS, "init", "--dir", lab.dir, *(host.v4 for host in hosts)]
+    init = [PAXOS, "init", "--dir", lab.path, *(host.v4 for host in hosts)]
     subprocess.run(init, check=True, capture_output=True)
-    conf = lab.dir / "paxos.conf"
+    conf = lab.path / "paxos.conf"
     lines = (conf.read_text() + os.environ.get("SETTINGS", "")).splitlines()
     conf.write_text("\n".join({line.partition(" ")[0]: line for line in lines}.values()) + "\n")
     return conf
@@ -133,7 +134,7 @@ def start_nodes(lab: Lab, *options: object) -> tuple[Path, list[Process], Caller
     hosts = lab.hosts[:3]
     conf = configure(lab, hosts)
     nodes = [
-        host.start("node", host.number, conf, "--stats", lab.dir / f"{host.number}.json", *options)
+        host.start("node", host.number, conf, "--stats", lab.path / f"{host.number}.json", *options)
         for host in hosts
     ]
     caller = Caller(hosts[2], 101, conf, subprocess.PIPE)
@@ -195,7 +196,7 @@ def measure_new_learner(lab: Lab, router: Router) -> str:
     conf, _, _ = start_nodes(lab)
     with importing(lab.hosts[0], conf) as importer:
         wait_for("the log outlasts the run", lambda: 1_000 * importer.decided() > DURATION * NEAR.rate)
-        importer.process.child.kill()
+        importer.process.kill()
     for host in lab.hosts:
         router.reshape(host, replace(FAR if host.number == 4 else NEAR, loss=0.01))
     router.share_queue(lab.hosts[:3])  # Any node may serve the learner.
@@ -216,7 +217,7 @@ def network(name: str, shape: Shape) -> Iterator[tuple[Lab, Router]]:
         yield lab, router
         if results := os.environ.get("RESULTS"):
             ignored = shutil.ignore_patterns("data-*")
-            shutil.copytree(lab.dir, Path(results, name), ignore=ignored, dirs_exist_ok=True)
+            shutil.copytree(lab.path, Path(results, name), ignore=ignored, dirs_exist_ok=True)
 
 
 def run(name: str, beside_tcp: bool) -> Outcome:

@@ -63,7 +63,7 @@ def run(lab, draw, chance):
     link, mtu = draw.link_and_mtu
     more = f"{FAST}mtu {mtu}\n"
     if draw.key:  # the neighbour has the same one
-        assert hosts[0].start("keygen", lab.dir / "key").child.wait(TIMEOUT) == 0
+        assert hosts[0].start("keygen", lab.path / "key").wait(TIMEOUT) == 0
         more += "key key\n"
     confs = {host: lab.conf([spell(one) for one in hosts], more) for host in hosts}
     # One proposer survives.
@@ -73,7 +73,7 @@ def run(lab, draw, chance):
 
     publish_names(lab.hosts, draw)
     check = writer.start("check", confs[writer])
-    assert (check.child.wait(TIMEOUT) != 0) == (mtu > link), "check is wrong"
+    assert (check.wait(TIMEOUT) != 0) == (mtu > link), "check is wrong"
     if mtu > link:
         check.logs(f"takes only {link} bytes")
         return "check names the MTU"

@@ -16,7 +16,7 @@ import sys
 from contextlib import ExitStack, closing
 
 import bench_crowd
-from cluster import Cluster, request, until
+from gateways import Cluster, request, until
 
 RUNS, SECONDS, VALUE = 5, 3, "v" * 64
 ETCD_PORTS = [23790, 23791, 23792]
@@ -29,7 +29,7 @@ def start_etcd(cluster):
         options = [f"--name=m{port}", f"--initial-cluster={peers}", "--log-level=error"]
         options += [f"--listen-client-urls={client}", f"--advertise-client-urls={client}"]
         options += [f"--listen-peer-urls={peer}", f"--initial-advertise-peer-urls={peer}"]
-        cluster.spawn(f"etcd-{port}", "etcd", *options)
+        cluster.spawn(f"etcd-{port}", ["etcd", *options])
 
     def leads(port):
         try:

@@ -11,7 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 
-from cluster import LONG, Cluster, is_ready, memory, remote, request, until
+from gateways import LONG, Cluster, is_ready, memory, remote, request, until
 
 CAP = 256 << 20
 GATEWAY = 9

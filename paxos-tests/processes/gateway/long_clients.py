@@ -9,7 +9,7 @@ import sys
 import time
 import unittest
 
-from cluster import LONG, PAXOS, ROOT, Cluster, is_ready, request, until
+from gateways import LONG, PAXOS, ROOT, Cluster, is_ready, request, until
 
 PROXY = "10.77.1.1"
 URL = f"http://{PROXY}:8080"
@@ -40,7 +40,7 @@ seen = [];
 })()"""
 PYTHON = f"""
 import os, threading
-from cluster import remote
+from gateways import remote
 gateway = remote.Remote("{URL}", timeout=120)
 def read():
     with open("python.values", "w", buffering=1) as file:
@@ -61,7 +61,7 @@ class Clients(unittest.TestCase):
     def behind_nat(self, cluster):
         """Returns the command that runs a program on a host behind a masquerading router."""
         router, host = (
-            cluster.spawn(name, "unshare", "--net", "sleep", "3600").pid for name in ("router", "host")
+            cluster.spawn(name, ["unshare", "--net", "sleep", "3600"]).pid for name in ("router", "host")
         )
         own = os.readlink("/proc/self/ns/net")
         until(
@@ -93,12 +93,12 @@ class Clients(unittest.TestCase):
         browser.evaluate(BROWSER)
 
         here, lib = ROOT / "paxos-tests/processes/gateway", ROOT / "paxos-tests/lib"
-        cluster.spawn("curl-producer", *outside, "bash", "-c", CURL_PRODUCER)
-        cluster.spawn("curl-reader", *outside, "bash", "-c", CURL_READER)
+        cluster.spawn("curl-producer", [*outside, "bash", "-c", CURL_PRODUCER])
+        cluster.spawn("curl-reader", [*outside, "bash", "-c", CURL_READER])
         cluster.spawn(
-            "python", *outside, "env", f"PYTHONPATH={here}:{lib}", sys.executable, "-B", "-c", PYTHON
+            "python", [*outside, "env", f"PYTHONPATH={here}:{lib}", sys.executable, "-B", "-c", PYTHON]
         )
-        cluster.spawn("node", *outside, "sh", "-c", f"exec node {here}/follow.mjs {URL} >node.values")
+        cluster.spawn("node", [*outside, "sh", "-c", f"exec node {here}/follow.mjs {URL} >node.values"])
         chance = random.Random(1)
         for round in range(ROUNDS):
             time.sleep(chance.uniform(0.5, 1.5))
@@ -108,7 +108,7 @@ class Clients(unittest.TestCase):
             cluster.start(victim)
             until("it is back", lambda victim=victim: is_ready(cluster.port(victim)))
         cluster.run("member", "add", "paxos.conf", f"127.0.0.1:{cluster.first + 6}")
-        cluster.spawn(4, PAXOS, "node", "4", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key")
+        cluster.spawn(4, [PAXOS, "node", "4", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key"])
         cluster.run("ready", "4", "paxos.conf", "--wait", "50s")
         cluster.run("member", "remove", "paxos.conf", "1")
         time.sleep(2)

@@ -4,7 +4,7 @@ import subprocess
 import time
 import unittest
 
-from cluster import LONG, Cluster, is_ready, request, until
+from gateways import LONG, Cluster, is_ready, request, until
 
 
 class Cuts(unittest.TestCase):

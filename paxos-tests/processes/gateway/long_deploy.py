@@ -12,7 +12,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import PAXOS, ROOT, Cluster, example, is_ready, request, until
+from gateways import PAXOS, ROOT, Cluster, example, is_ready, request, until
 
 PROXY, SITE = 8080, 8000
 GATEWAYS = [11, 12, 13]
@@ -78,7 +78,7 @@ class Deploy(unittest.TestCase):
         (cluster.path / "web.py").write_text(APPLICATION)
         shutil.copy(ROOT / "src/python/paxos/remote.py", cluster.path)
         options = f"--preload --workers 4 --timeout 60 --bind 127.0.0.1:{SITE} web"
-        cluster.spawn("gunicorn", Path(os.environ["GATEWAY_TOOLS"]) / "bin/gunicorn", *options.split())
+        cluster.spawn("gunicorn", [Path(os.environ["GATEWAY_TOOLS"]) / "bin/gunicorn", *options.split()])
         self.addCleanup(cluster.kill, "gunicorn", signal.SIGINT)
         until("the site is there", lambda: is_ready(SITE))
         self.browser = browser = cluster.browser("127.0.0.1")
@@ -159,7 +159,7 @@ class Deploy(unittest.TestCase):
             self.start(id)
         self.wait_for_service()
         cluster.run("member", "add", "paxos.conf", f"127.0.0.1:{cluster.first + 2}")
-        cluster.spawn(2, PAXOS, "node", "2", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key")
+        cluster.spawn(2, [PAXOS, "node", "2", "--join", f"127.0.0.1:{cluster.first}", "--key", "paxos.key"])
         cluster.run("ready", "2", "paxos.conf", "--wait", "50s")
         cluster.run("member", "remove", "paxos.conf", "1")
         self.wait_for_service()

@@ -13,7 +13,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from cluster import LONG, PAXOS, Cluster, is_ready, memory, remote, request, until
+from gateways import LONG, PAXOS, Cluster, is_ready, memory, remote, request, until
 
 MANY = {"Content-Type": "application/x-ndjson"}
 MIB = 1 << 20
@@ -154,8 +154,8 @@ class Limits(unittest.TestCase):
     def test_a_trimmed_start_is_gone_also_if_the_acceptor_says_so_late(self):
         self.post(200)
         self.cluster.kill(1, signal.SIGTERM)
-        acceptor = self.cluster.spawn("acceptor", PAXOS, "acceptor", "1", "paxos.conf")
-        self.cluster.spawn("proposer", PAXOS, "proposer", "1", "paxos.conf")
+        acceptor = self.cluster.spawn("acceptor", [PAXOS, "acceptor", "1", "paxos.conf"])
+        self.cluster.spawn("proposer", [PAXOS, "proposer", "1", "paxos.conf"])
         until("the roles decide", lambda: request(self.port, "/v1/values", b"again").status == 200)
         acceptor.send_signal(signal.SIGSTOP)
         threading.Timer(0.3, acceptor.send_signal, [signal.SIGCONT]).start()

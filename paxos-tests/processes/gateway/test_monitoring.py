@@ -15,7 +15,8 @@ from pathlib import Path
 from string import Template
 from urllib.parse import urlencode
 
-from cluster import ROOT, Cluster, request, until
+from cluster import Waiter
+from gateways import ROOT, Cluster, request, until
 
 SHIPPED = ROOT / "docs/operate"
 RULES = (SHIPPED / "alerts.yml").read_text()
@@ -309,8 +310,7 @@ def answers(port, path, text):
     return response.status == 200 and text in response.body
 
 
-def wait(what, condition):
-    until(what, condition, seconds=300, pause=1)
+wait = Waiter(timeout=300, pause=1)
 
 
 @unittest.skipUnless(shutil.which("prometheus"), "prometheus is missing")
@@ -319,10 +319,11 @@ class Failover(unittest.TestCase):
         cluster = self.cluster = Cluster(3, "heartbeat 250ms\nsuspect 2s", status="1s")
         self.addCleanup(cluster.close)
         (cluster.path / "values").write_text("value\n" * 5000)
-        cluster.spawn("client", "sh", "-c", 'exec "$0" client 7 paxos.conf --rate 2 <values', cluster.program)
+        client = 'exec "$0" client 7 paxos.conf --rate 2 <values'
+        cluster.spawn("client", ["sh", "-c", client, cluster.program])
         options = ["--follow", "--metrics", "archive.prom"]
-        cluster.spawn("archiver", cluster.program, "backup", "paxos.conf", "archive", *options)
-        cluster.spawn("exporter", cluster.program, "exporter", "paxos.conf")
+        cluster.spawn("archiver", [cluster.program, "backup", "paxos.conf", "archive", *options])
+        cluster.spawn("exporter", [cluster.program, "exporter", "paxos.conf"])
         wait("node 1 leads", lambda: cluster.leader() == 1)
         for line in b'\npaxos_processes{role="client"} 1\n', b"\npaxos_healthy 1\n":
             wait(f"the exporter says {line}", lambda line=line: answers(EXPORTER, "/metrics", line))
@@ -333,7 +334,7 @@ class Failover(unittest.TestCase):
         (cluster.path / "prometheus.yml").write_text(f"{shipped}  - {json.dumps(gateway)}\n")
         shutil.copy(SHIPPED / "alerts.yml", cluster.path)
         options = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]
-        cluster.spawn("prometheus", "prometheus", *options, f"--web.listen-address=127.0.0.1:{PROMETHEUS}")
+        cluster.spawn("prometheus", ["prometheus", *options, f"--web.listen-address=127.0.0.1:{PROMETHEUS}"])
         wait("Prometheus is ready", lambda: answers(PROMETHEUS, "/-/ready", b"Ready"))
 
     def archive_metrics(self):

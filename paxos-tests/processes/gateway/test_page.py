@@ -4,7 +4,7 @@ import shutil
 import unittest
 from itertools import islice
 
-from cluster import LONG, Cluster, remote, until
+from gateways import LONG, Cluster, remote, until
 
 MARKUP = "<img src=x onerror=document.body.remove()><b>bold</b>"
 

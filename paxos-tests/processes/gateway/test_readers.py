@@ -5,7 +5,7 @@ import signal
 import unittest
 from itertools import islice
 
-from cluster import LONG, Cluster, is_ready, remote, request, until
+from gateways import LONG, Cluster, is_ready, remote, request, until
 
 ASKS = {"Paxos-Checksum": "none"}
 MANY = {"Content-Type": "application/x-ndjson"}

@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from itertools import islice
 
-from cluster import LONG, Cluster, is_ready, remote, request, until
+from gateways import LONG, Cluster, is_ready, remote, request, until
 
 MANY = {"Content-Type": "application/x-ndjson"}
 EVENTS = {"Accept": "text/event-stream"}

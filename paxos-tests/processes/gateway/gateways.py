@@ -9,30 +9,21 @@ import shutil
 import signal
 import subprocess
 import sys
-import tempfile
-import time
-from contextlib import contextmanager
 from pathlib import Path
 
+from cluster import BaseCluster, Waiter
 from flow_page import Browser
 from ports import draw_ports
 
 PAXOS = os.environ["PAXOS_BIN"]
 ROOT = Path(__file__).resolve().parents[3]
 LONG = 60
+until = Waiter(LONG, pause=0.05)
 
 # The remote client must work without the rest of its package.
 spec = importlib.util.spec_from_file_location("remote", ROOT / "src/python/paxos/remote.py")
 remote = sys.modules["remote"] = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(remote)
-
-
-def until(what, condition, seconds=LONG, pause=0.05):
-    deadline = time.monotonic() + seconds
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"this did not happen: {what}"
-        time.sleep(pause)
-    return result
 
 
 def example(page, language):
@@ -78,12 +69,13 @@ def is_ready(port):
         return False
 
 
-class Cluster:
+class Cluster(BaseCluster):
+    merges_output = True
+
     def __init__(self, nodes, settings="", options=(), program=PAXOS, status="200ms"):
+        super().__init__("gateway", until)
         self.options, self.program = options, program
-        self.path = Path(tempfile.mkdtemp(prefix="paxos-gateway."))
         self.first = draw_ports()
-        self.processes = {}
         self.run("init", *(f"127.0.0.1:{self.first + 2 * id}" for id in range(nodes)))
         conf = self.path / "paxos.conf"
         replaced = {line.split()[0] for line in settings.splitlines()} | {"status"}
@@ -101,17 +93,12 @@ class Cluster:
     def urls(self):
         return [f"http://127.0.0.1:{self.port(id)}" for id in self.ids]
 
-    def spawn(self, name, *command):
-        with open(self.path / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen(command, cwd=self.path, stdout=log, stderr=log)
-        return self.processes[name]
-
     def start(self, id):
         address = f"127.0.0.1:{self.port(id)}"
-        self.spawn(id, self.program, "node", str(id), "paxos.conf", "--http", address, *self.options)
+        self.spawn(id, [self.program, "node", str(id), "paxos.conf", "--http", address, *self.options])
 
     def gateway(self, id, *options, host="127.0.0.1"):
-        self.spawn(id, self.program, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options)
+        self.spawn(id, [self.program, "gateway", "paxos.conf", "--http", f"{host}:{self.port(id)}", *options])
         return self.port(id)
 
     def nginx(self, address, ports):
@@ -123,17 +110,7 @@ class Cluster:
             text += f"{name}_temp_path .;"
         head = "daemon off; master_process off; pid nginx.pid; events {}"
         (self.path / "nginx.conf").write_text(f"{head} http {{ access_log off; {text} }}")
-        self.spawn("nginx", "nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr")
-
-    @contextmanager
-    def paused(self, name):
-        process = self.processes[name]
-        process.send_signal(signal.SIGSTOP)
-        os.waitpid(process.pid, os.WUNTRACED)  # Its threads do not stop at once.
-        try:
-            yield
-        finally:
-            process.send_signal(signal.SIGCONT)
+        self.spawn("nginx", ["nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr"])
 
     def drop_packets(self, name, direction):
         """Drops what the present sockets of a process receive (`--dport`) or send (`--sport`)."""
@@ -143,15 +120,10 @@ class Cluster:
         subprocess.run(["iptables-restore"], input=f"*filter\n{rules}COMMIT\n", check=True, text=True)
 
     def kill(self, name, how=signal.SIGKILL):
-        process = self.processes.pop(name)
-        process.send_signal(how)
-        return process.wait(LONG)
+        return self.stop(name, how=how)[0]
 
-    def run(self, *arguments, input=None, status=0):
-        command = [self.program, *arguments]
-        done = subprocess.run(command, cwd=self.path, input=input, capture_output=True, timeout=LONG)
-        assert done.returncode == status, done.stderr.decode()
-        return done
+    def run(self, *arguments, **options):
+        return self.execute([self.program, *arguments], **options)
 
     def order(self):
         """What `paxos learner` prints."""
@@ -172,11 +144,10 @@ class Cluster:
         return Browser("chromium", self.path / "browser", host, within)
 
     def close(self):
-        for name in list(self.processes):
-            self.kill(name)
+        self.stop(how=signal.SIGKILL)
         if results := os.environ.get("RESULTS"):
             kept = Path(results) / str(self.first)
             kept.mkdir(parents=True, exist_ok=True)
             for file in [*self.path.glob("*.log"), *self.path.glob("*.png")]:
                 shutil.copy(file, kept)
-        shutil.rmtree(self.path)
+        super().close()
