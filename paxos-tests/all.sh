@@ -9,7 +9,9 @@
 #   --shell         the default level and --system without the steps that need Cargo, on the release program
 #   --scale N       multiply the counts of --long and --search by N
 #   --list          print the steps, and run nothing
-#   --only PATTERN  run only the steps whose name or command matches this extended regular expression
+#   --only PATTERN  run only the steps whose name or command matches this extended regular expression.
+#                   Without a level it looks in the default level and --system, and with --long also in --search.
+#                   Outside the default level a name begins with its level, as in `system: seeds`.
 #   --resume        leave out the steps that have passed on this very source; --resume=any accepts any source
 # Steps that mostly wait run beside each other: STEPS at once. The default is 2 for each processor.
 # The long steps default to the number of processors plus 1.
