@@ -51,10 +51,12 @@ pub use error::{CallError, Error, Failure, FailureKind};
 #[doc(hidden)]
 pub use fork::Origin;
 pub use learner::{Learner, LearnerOptions};
-pub(crate) use machine::ComparisonJob;
 #[doc(hidden)]
-pub use machine::DigestJob;
+pub use machine::binding::Binding;
 pub(crate) use machine::hosted::{AnyMachine, Hosted};
+pub(crate) use machine::typed::ComparisonJob;
+#[doc(hidden)]
+pub use machine::typed::{DigestJob, DigestScope, TypedMachine};
 pub use machine::{Snapshot, StateMachine};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;

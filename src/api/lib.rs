@@ -64,9 +64,11 @@ pub use embed::{
     Snapshot, StateMachine, Ticket, Timers, Typed, Value, request_id,
 };
 
-// For the Python binding.
+// For the bindings.
 #[doc(hidden)]
-pub use embed::{DigestJob, Emission, Judgement, Origin, Recorded, Ruling, Shape};
+pub use embed::{
+    Binding, DigestJob, DigestScope, Emission, Judgement, Origin, Recorded, Ruling, Shape, TypedMachine,
+};
 // For `paxos node --http`.
 #[doc(hidden)]
 pub use embed::SharedNode;

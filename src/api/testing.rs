@@ -281,6 +281,7 @@ impl Subject for Hosted {
     }
 
     fn digest(&self) -> Option<u64> {
-        self.inner.digest_job().map_or_else(|| self.inner.digest(), |job| job().ok())
+        let job = self.inner.as_typed_machine().and_then(|typed| typed.digest_job());
+        job.map_or_else(|| self.inner.digest(), |job| job().ok())
     }
 }

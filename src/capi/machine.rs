@@ -5,7 +5,7 @@ use crate::streams::{paxos_buffer, paxos_reader, paxos_writer, read_with, write_
 use crate::timers::{self, Access};
 use crate::{arg, paxos_position, paxos_value};
 use paxos::ProgramCode;
-use paxos::{Position, Snapshot, StateMachine, Timers, Value};
+use paxos::{Binding, Position, Snapshot, StateMachine, Timers, Value};
 use std::cell::RefCell;
 use std::ffi::{CStr, c_char, c_int, c_void};
 use std::io::{self, Read, Write};
@@ -204,12 +204,9 @@ impl StateMachine for Machine {
         *reply = buffer.bytes;
     }
 
-    fn has_callbacks() -> bool {
-        true
-    }
-
-    fn masks_inspections(&self) -> bool {
-        true
+    fn language_binding(&self) -> Binding {
+        // All programs in C share this type, so its name says nothing about their services.
+        Binding { has_callbacks: true, masks_inspections: true, ..Binding::direct(None) }
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
@@ -282,11 +279,6 @@ impl StateMachine for Machine {
 
     fn service_name(&self) -> Option<&str> {
         self.name.as_deref()
-    }
-
-    /// All programs in C share this type, so it says nothing about their services.
-    fn machine_type_name(&self) -> Option<&str> {
-        None
     }
 
     fn service_versions(&self) -> RangeInclusive<u32> {

@@ -191,7 +191,8 @@ impl<M: StateMachine> AnyCalls for Calls<M> {
         let read = self.replica.read_with_event_id_async(move |state| {
             let answer = panic::catch_unwind(AssertUnwindSafe(|| look(state, &body)));
             let failed = |_| Err(Problem::internal("the query has failed; the service's log says why"));
-            (answer.unwrap_or_else(failed), state.event_bytes_kept().is_some())
+            let has_events = state.as_typed_machine().is_some_and(|typed| typed.event_bytes_kept().is_some());
+            (answer.unwrap_or_else(failed), has_events)
         });
         let answer = async {
             let ((answer, has_events), id) = timeout(TIMEOUT, read).await.unwrap_or(Err(Error::TimedOut))?;

@@ -36,8 +36,10 @@ pub mod embed {
 
     pub use client::Client;
     pub use error::{CallError, Error, Failure, FailureKind};
+    pub use machine::binding::Binding;
     pub use machine::hosted::{AnyMachine, Hosted};
-    pub use machine::{ComparisonJob, DigestJob, Snapshot, StateMachine};
+    pub use machine::typed::{ComparisonJob, TypedMachine};
+    pub use machine::{Snapshot, StateMachine};
     pub use value::{Ticket, Value};
 
     use crate::stand_ins::typed::{self, Judgement, Recorded, Shape};

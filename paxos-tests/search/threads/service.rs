@@ -3,7 +3,7 @@
 use crate::embed::calls::PendingCall;
 use crate::embed::hub::HubOwner;
 use crate::embed::replica::handle::Handle;
-use crate::embed::{Failure, FailureKind, Hosted, StateMachine, Value};
+use crate::embed::{Binding, Failure, FailureKind, Hosted, StateMachine, Value};
 use crate::stand_ins::Config;
 use crate::sync;
 use paxos_engine::reactor::{Conf, Reactor, ReactorOwner};
@@ -99,17 +99,15 @@ impl StateMachine for Machine {
         KIND.get() == Kind::Nonblocking
     }
 
-    fn has_callbacks() -> bool {
-        KIND.get() == Kind::Callbacks
-    }
-
-    fn run_thread(work: impl FnOnce() + Send) {
-        REPLICA_THREAD.set(Some(thread::current().id()));
-        work();
-    }
-
-    /// Without a name, the replica does not look for a peer first.
-    fn machine_type_name(&self) -> Option<&str> {
-        None
+    fn language_binding(&self) -> Binding {
+        Binding {
+            run_thread: |work| {
+                REPLICA_THREAD.set(Some(thread::current().id()));
+                work();
+            },
+            has_callbacks: KIND.get() == Kind::Callbacks,
+            // Without a name, the replica does not look for a peer first.
+            ..Binding::direct(None)
+        }
     }
 }

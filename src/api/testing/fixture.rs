@@ -121,7 +121,8 @@ impl<M: StateMachine> Fixture<M> {
     }
 
     fn pass_door(&mut self, id: Option<RequestId>, command: &[u8]) -> Result<Vec<u8>, Refusal> {
-        let judgement = self.state().command_shape().map(|shape| shape.judge(command)).unwrap_or_default();
+        let judgement =
+            self.0.service.machine.own_shape().map(|shape| shape.judge(command)).unwrap_or_default();
         self.0.call(judgement.command(id, command))
     }
 }

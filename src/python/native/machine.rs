@@ -1,22 +1,20 @@
 //! A state machine that calls a `paxos._machine.Adapter`, which keeps each exception for the callers.
 
+mod typed;
+
 use crate::batch;
-use crate::events::Emitter;
 use crate::gate::{self, Held};
-use crate::lock;
-use crate::shape;
-use crate::state::StateCopy;
 use crate::stream::{End, Stream};
 use crate::timers::{self, Access};
 use crate::value;
-use paxos::{DigestJob, Emission, Position, Recorded, Shape, Snapshot, StateMachine, Timers, Value};
+use paxos::{Binding, Position, Snapshot, StateMachine, Timers, TypedMachine, Value};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
 use std::panic;
-use std::sync::{Arc, Mutex};
+use typed::ServiceParts;
 
 pub struct Machine {
     adapter: Held,
@@ -30,11 +28,8 @@ pub struct Machine {
     type_name: String,
     /// `None`: it declares none, and is told none.
     versions: Option<(u32, u32)>,
-    is_typed: bool,
-    shape: Option<Arc<Shape>>,
-    digest_scheme: u64,
-    event_bytes: Option<usize>,
-    emitted: Arc<Mutex<Vec<Emission>>>,
+    /// `Some`: the adapter is that of a typed service.
+    service: Option<ServiceParts>,
 }
 
 impl Machine {
@@ -49,11 +44,7 @@ impl Machine {
             name: adapter.getattr("service_name")?.extract()?,
             type_name: adapter.getattr("type_name")?.extract()?,
             versions: adapter.getattr("service_versions")?.extract()?,
-            is_typed: has("is_typed")?,
-            shape: adapter.getattr("shape")?.extract::<Option<_>>()?.map(shape::parse).transpose()?,
-            digest_scheme: 0,
-            event_bytes: adapter.getattr("event_bytes")?.extract()?,
-            emitted: Arc::clone(&adapter.getattr("emitter")?.cast::<Emitter>()?.get().0),
+            service: has("is_typed")?.then(|| ServiceParts::of(&adapter)).transpose()?,
             adapter: Held::new(adapter),
         })
     }
@@ -106,20 +97,24 @@ impl Machine {
 }
 
 impl StateMachine for Machine {
-    fn run_batch(batch: &mut dyn FnMut()) {
-        batch::run(batch);
+    fn language_binding(&self) -> Binding {
+        Binding {
+            run_thread: |work| gate::keep_thread_state(work),
+            run_batch: batch::run,
+            ..Binding::direct(Some(self.type_name.clone().into()))
+        }
     }
 
-    fn run_thread(work: impl FnOnce() + Send) {
-        gate::keep_thread_state(work);
+    fn as_typed_machine(&self) -> Option<&dyn TypedMachine> {
+        self.service.is_some().then_some(self)
+    }
+
+    fn as_typed_machine_mut(&mut self) -> Option<&mut dyn TypedMachine> {
+        self.service.is_some().then_some(self)
     }
 
     fn apply(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
         self.run(command, false, reply);
-    }
-
-    fn apply_judged(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
-        self.run(command, true, reply);
     }
 
     fn timers(&mut self) -> Option<&mut Timers> {
@@ -132,51 +127,9 @@ impl StateMachine for Machine {
         });
     }
 
-    fn event_bytes_kept(&self) -> Option<usize> {
-        self.event_bytes
-    }
-
-    fn take_emitted(&mut self) -> Vec<Emission> {
-        std::mem::take(&mut lock(&self.emitted))
-    }
-
     fn digest(&self) -> Option<u64> {
         let ask = |adapter: &Bound<'_, PyAny>| adapter.call_method0("digest")?.extract::<Option<u64>>();
         self.has_digest.then(|| self.call(Access::Read, ask))??
-    }
-
-    fn digest_job(&self) -> Option<DigestJob> {
-        let start = |adapter: &Bound<'_, PyAny>| {
-            Ok(match adapter.call_method0("start_digest") {
-                Ok(copy) => copy.cast::<StateCopy>().ok().map(|copy| copy.get().digest_job()),
-                Err(error) => {
-                    let error = io::Error::other(error.to_string());
-                    Some(Box::new(|| Err(error)) as DigestJob)
-                }
-            })
-        };
-        self.is_typed.then(|| self.call(Access::Read, start))??
-    }
-
-    fn digest_scheme(&self) -> u64 {
-        self.digest_scheme
-    }
-
-    fn command_shape(&self) -> Option<Arc<Shape>> {
-        self.shape.clone()
-    }
-
-    fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<(), String> {
-        let arguments = match recorded {
-            Recorded::Nothing => (false, None),
-            Recorded::Unknown => (true, None),
-            Recorded::Shape(shape) => (true, Some(shape)),
-        };
-        self.digest_scheme = self.call_or_end(Access::Read, |adapter| {
-            let scheme = adapter.call_method1("set_recorded_shape", arguments).and_then(|one| one.extract());
-            Ok(scheme.map_err(|error| error.value(adapter.py()).to_string()))
-        })?;
-        Ok(())
     }
 
     fn snapshot(&self) -> Option<Snapshot> {
@@ -220,10 +173,6 @@ impl StateMachine for Machine {
 
     fn service_name(&self) -> Option<&str> {
         self.name.as_deref()
-    }
-
-    fn machine_type_name(&self) -> Option<&str> {
-        Some(&self.type_name)
     }
 
     fn service_versions(&self) -> RangeInclusive<u32> {

@@ -31,7 +31,7 @@ struct Registration {
 }
 
 fn has_events<M: StateMachine>(machine: &M) -> bool {
-    machine.event_bytes_kept().is_some()
+    machine.as_typed_machine().is_some_and(|typed| typed.event_bytes_kept().is_some())
 }
 
 impl<M: StateMachine> Replica<M> {

@@ -40,7 +40,7 @@ impl MachineState {
     /// Gives this thread the program's signal mask for `snapshot`, `position`, `digest` or
     /// `on_batch_end`.
     pub fn enter_inspection(&self) -> Option<ProgramCode> {
-        (!self.machine().masks_inspections()).then(ProgramCode::enter)
+        (!self.service.machine.binding.masks_inspections).then(ProgramCode::enter)
     }
 
     /// The rest of a snapshot that is taken now, after the command at this position.

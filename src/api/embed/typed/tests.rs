@@ -4,7 +4,7 @@ mod releases;
 mod unseen;
 
 use super::*;
-use crate::embed::StateMachine;
+use crate::embed::{DigestScope, StateMachine, TypedMachine};
 use paxos_core::replica::door::pass;
 use paxos_core::replica::envelope::Validation;
 use paxos_core::replica::service::Standalone;
@@ -147,7 +147,7 @@ fn loading_drops_only_what_is_empty_or_retired() {
 fn a_digest_ignores_the_order_of_sets_and_maps_and_nothing_else() {
     fn of(value: impl Data) -> u64 {
         let machine = holder(Some(value));
-        digest::of_shape(&*machine, &machine.command_shape().unwrap().schema).unwrap()
+        digest::of_shape(&*machine, &machine.shape().unwrap().schema).unwrap()
     }
     let hashed: HashMap<u8, HashSet<u8>> = (0..9).map(|key| (key, (0..9).collect())).collect();
     let sorted: BTreeMap<u8, BTreeSet<u8>> = (0..9).map(|key| (key, (0..9).collect())).collect();
@@ -169,14 +169,14 @@ fn a_tagged_command_gains_an_argument_like_any_other() {
         Pay { host: IpAddr, tree: Tree, tip: Option<u8> },
     }
     let (mut narrow, mut wide) = (holder::<Narrow>(None), holder::<Wide>(None));
-    let rules = adopt(&mut wide, Some(narrow.command_shape().unwrap().text().as_bytes())).unwrap().unwrap();
+    let rules = adopt(&mut wide, Some(narrow.shape().unwrap().text().as_bytes())).unwrap().unwrap();
     let [former, free, costly] = ["", r#","tip":null"#, r#","tip":9"#]
         .map(|tip| format!(r#"{{"op":"Pay","host":"::1","tree":"Leaf"{tip}}}"#).into_bytes());
     assert_eq!((rules.admit(&free), rules.conform(&costly)), (Ok((&former).into()), Ok((&former).into())));
     assert!(String::from_utf8(rules.admit(&costly).unwrap_err()).unwrap().contains("`tip` is new"));
     let is_retry = |command: Vec<u8>| rules.former_identities(&command).contains(&rules.identify(&former));
     assert_eq!([free, costly].map(is_retry), [true, false]);
-    let refusal = adopt(&mut narrow, Some(wide.command_shape().unwrap().text().as_bytes())).err().unwrap();
+    let refusal = adopt(&mut narrow, Some(wide.shape().unwrap().text().as_bytes())).err().unwrap();
     assert!(refusal.contains("`command.op.Pay.tip` is removed"), "{refusal}");
 }
 
@@ -195,8 +195,8 @@ fn commands_take_the_recorded_form_behind_validating_and_recursive_types() {
         #[serde(default)]
         toll: f32,
     }
-    let old = holder::<Route<Plain>>(None).command_shape().unwrap();
-    assert!(!old.is_exact() && holder::<Tree>(None).command_shape().unwrap().is_exact());
+    let old = holder::<Route<Plain>>(None).shape().unwrap();
+    assert!(!old.is_exact() && holder::<Tree>(None).shape().unwrap().is_exact());
     let rules = adopt(&mut holder::<Route<Wider>>(None), Some(old.text().as_bytes())).unwrap().unwrap();
     let route = |leg: &str| {
         format!(r#"{{"host":"::1","legs":{{}},"next":{{"host":"::1","legs":{{"2":["Leaf",[{leg}]]}}}}}}"#)
@@ -226,9 +226,15 @@ impl Foreign {
 
 impl StateMachine for Foreign {
     fn apply(&mut self, _: &crate::Value<'_>, _: &mut Vec<u8>) {}
+}
 
-    fn command_shape(&self) -> Option<std::sync::Arc<Shape>> {
+impl TypedMachine for Foreign {
+    fn shape(&self) -> Option<std::sync::Arc<Shape>> {
         Shape::parse(&self.0, |_| Judgement::default()).ok()
+    }
+
+    fn set_recorded_shape(&mut self, _: Recorded<'_>) -> Result<DigestScope, String> {
+        Ok(DigestScope::default())
     }
 }
 
@@ -298,7 +304,7 @@ fn a_wider_limit_counts_only_once_its_shape_is_the_active_one() {
             (text.len() <= MOST as usize).then_some(Label { text }).ok_or("too long")
         }
     }
-    let [old, new] = [holder::<Shop<10>>(None).command_shape(), holder::<Shop<100>>(None).command_shape()];
+    let [old, new] = [holder::<Shop<10>>(None).shape(), holder::<Shop<100>>(None).shape()];
     let [during, after] = [old, new].map(|active| {
         adopt(&mut holder::<Shop<100>>(None), Some(active.unwrap().text().as_bytes())).unwrap().unwrap()
     });
@@ -317,7 +323,7 @@ fn a_wider_limit_counts_only_once_its_shape_is_the_active_one() {
 
 #[test]
 fn the_door_refuses_its_own_undecodable_commands_and_lets_those_of_others_pass() {
-    let shape = holder::<Count<10>>(None).command_shape().unwrap();
+    let shape = holder::<Count<10>>(None).shape().unwrap();
     assert!(
         matches!(shape.judge(b"50").ruling, Ruling::Refused(reply) if reply.starts_with(reply::MALFORMED))
     );
@@ -340,7 +346,7 @@ fn the_door_draws_a_default_for_all_replicas_and_a_retry_is_still_a_retry() {
         #[serde(default)]
         size: u8,
     }
-    let shape = holder::<Vec<Order>>(None).command_shape().unwrap();
+    let shape = holder::<Vec<Order>>(None).shape().unwrap();
     let (sent, id) = (br#"[{"id":7}, {}]"#, Some(crate::RequestId::from_key(b"order")));
     let [first, retry] = [(); 2].map(|()| shape.judge(sent));
     assert!(!shape.is_exact() && first != retry);
@@ -364,7 +370,7 @@ fn the_door_draws_a_default_for_all_replicas_and_a_retry_is_still_a_retry() {
 #[test]
 fn a_replay_compares_each_part_of_the_initial_state_with_its_first_record() {
     let rules = |recorded: u8, own: u8| {
-        let shape = holder(Some(recorded)).command_shape().unwrap();
+        let shape = holder(Some(recorded)).shape().unwrap();
         adopt(&mut holder(Some(own)), Some(shape.text().as_bytes())).unwrap().unwrap()
     };
     assert!(rules(1, 2).find_other_start(&mut BTreeSet::new()).unwrap().contains("`state.value`"));

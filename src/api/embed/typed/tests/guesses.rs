@@ -43,7 +43,7 @@ fn zero() -> Amount {
 /// A release, and its rules under the shape of another.
 pub(super) fn beside<Own: Data, Active: Data>() -> (Typed<Holder<Own, 2>>, Box<dyn CommandRules>) {
     let mut machine = Typed::new(Holder { value: None, restores: 0 });
-    let rules = adopt(&mut machine, Some(holder::<Active>(None).command_shape().unwrap().text().as_bytes()));
+    let rules = adopt(&mut machine, Some(holder::<Active>(None).shape().unwrap().text().as_bytes()));
     (machine, rules.unwrap().unwrap())
 }
 
@@ -54,7 +54,7 @@ pub(super) fn admit(rules: &dyn CommandRules, command: &str) -> Result<String, S
 
 fn digest_of(value: impl Data) -> u64 {
     let machine = holder(Some(value));
-    digest::of_shape(&*machine, &machine.command_shape().unwrap().schema).unwrap()
+    digest::of_shape(&*machine, &machine.shape().unwrap().schema).unwrap()
 }
 
 #[test]
@@ -131,9 +131,9 @@ fn a_canary_refuses_only_what_no_untagged_variant_of_the_active_version_takes() 
 fn an_empty_value_is_data_if_its_writer_has_another_default() {
     let (mut canary, rules) = beside::<Unseen<New>, Unseen<Old>>();
     let command = admit(&*rules, r#"{"price":"1","fee":""}"#).unwrap();
-    let old = holder::<Unseen<Old>>(None).command_shape().unwrap();
+    let old = holder::<Unseen<Old>>(None).shape().unwrap();
     assert!(old.validate(command.as_bytes()).unwrap_err().contains(r#"`command.fee` is """#));
-    assert_eq!(canary.command_shape().unwrap().validate(command.as_bytes()), Ok(()));
+    assert_eq!(canary.shape().unwrap().validate(command.as_bytes()), Ok(()));
 
     let (unmarked, mut marked) = (r#"{"value":{"price":"1","fee":""}}"#, Vec::new());
     canary.restore(&mut unmarked.as_bytes()).unwrap();
@@ -182,7 +182,7 @@ fn a_hash_set_that_writes_its_elements_itself_is_sorted_in_a_command() {
 #[test]
 fn an_older_release_drops_only_what_the_writer_has_flagged() {
     let (_, rules) = beside::<Unseen<New>, Unseen<Old>>();
-    let old = holder::<Unseen<Old>>(None).command_shape().unwrap();
+    let old = holder::<Unseen<Old>>(None).shape().unwrap();
     let [free, costly] = [0, 5].map(|fee| format!(r#"{{"price":"0","fee":"{fee}"}}"#));
     let flagged = admit(&*rules, &free).unwrap();
     assert_eq!(flagged, "{\"price\":\"0\",\"fee\"\t:\"0\"}");
@@ -192,7 +192,7 @@ fn an_older_release_drops_only_what_the_writer_has_flagged() {
     assert!(loss.contains(r#"`command.fee` is "5""#), "{loss}");
 
     let mut equal = holder::<Unseen<New>>(None);
-    let shape = equal.command_shape().unwrap();
+    let shape = equal.shape().unwrap();
     assert_eq!(admit(&*adopt(&mut equal, Some(shape.text().as_bytes())).unwrap().unwrap(), &free), Ok(free));
 }
 
@@ -247,7 +247,7 @@ fn a_canary_with_a_drawn_default_does_not_advise_the_upgrade() {
     types! { struct Drawn { price: Amount, #[serde(default = "draw")] id: u32 } }
     assert!(admit(&*beside::<Drawn, Old>().1, r#"{"price":"1","id":0}"#).unwrap_err().contains("roll back"));
 
-    let shape = holder::<Drawn>(None).command_shape().unwrap();
+    let shape = holder::<Drawn>(None).shape().unwrap();
     let paths = [r#"{"value":{"price":"1"}}"#, r#"{"value":{"price":"1","id":1}}"#].map(|text| {
         let state: Holder<Drawn> = serde_json::from_str(text).unwrap();
         snapshot::find_drawn(&state, text.as_bytes(), &shape.schema).map(|drawn| drawn.path)
@@ -302,7 +302,7 @@ fn order_counts_only_where_it_is_known() {
         let [first, equal, swapped, reordered] = states.clone().map(digest_of);
         assert!(first == equal && first != swapped && first != reordered);
 
-        let recorded = holder(Some(states[0].clone())).command_shape().unwrap();
+        let recorded = holder(Some(states[0].clone())).shape().unwrap();
         let rules =
             |state| adopt(&mut holder(Some(state)), Some(recorded.text().as_bytes())).unwrap().unwrap();
         let [first, equal, ..] = states.map(rules);

@@ -27,7 +27,7 @@ impl TryFrom<String> for Pair {
 /// The former release decodes each command without a loss, so the canary must leave its content alone.
 #[track_caller]
 fn allows<Own: Data, Active: Data>(commands: &[&str]) {
-    let (rules, old) = (beside::<Own, Active>().1, holder::<Active>(None).command_shape().unwrap());
+    let (rules, old) = (beside::<Own, Active>().1, holder::<Active>(None).shape().unwrap());
     for command in commands {
         assert_eq!(old.validate(command.as_bytes()), Ok(()), "{command}");
         assert_eq!(admit(&*rules, command).map(|text| text.replace('\t', "")).as_deref(), Ok(*command));
@@ -36,7 +36,7 @@ fn allows<Own: Data, Active: Data>(commands: &[&str]) {
 
 #[track_caller]
 fn refuses<Own: Data, Active: Data>(command: &str, words: &str) {
-    assert!(holder::<Active>(None).command_shape().unwrap().validate(command.as_bytes()).is_err());
+    assert!(holder::<Active>(None).shape().unwrap().validate(command.as_bytes()).is_err());
     let refusal = admit(&*beside::<Own, Active>().1, command).unwrap_err();
     assert!(refusal.contains(words), "{refusal}");
 }

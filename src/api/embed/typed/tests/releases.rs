@@ -36,7 +36,7 @@ fn save_again(mut machine: impl StateMachine, snapshot: &str) -> String {
 }
 
 fn record_of<T: Data>() -> Value {
-    serde_json::from_str(holder::<T>(None).command_shape().unwrap().text()).unwrap()
+    serde_json::from_str(holder::<T>(None).shape().unwrap().text()).unwrap()
 }
 
 /// The active version has written the value. `lost` is the path of the zero that the release must not drop.
@@ -199,7 +199,7 @@ fn a_zero_is_no_data_under_a_record_of_release_0_6() {
 fn the_writer_marks_a_zero_while_no_record_tells_its_defaults() {
     let (mut writer, order) = (holder::<Untagged<Rated<7>>>(None), r#"{"item":1,"rate":0}"#);
     let command = admit(&*adopt(&mut writer, Some(b"")).unwrap().unwrap(), order).unwrap();
-    assert!(holder::<Untagged<Bare>>(None).command_shape().unwrap().validate(command.as_bytes()).is_err());
+    assert!(holder::<Untagged<Bare>>(None).shape().unwrap().validate(command.as_bytes()).is_err());
     assert!(load::<Untagged<Bare>>(&save_again(writer, &state(order))).is_err());
 }
 

@@ -1,0 +1,66 @@
+//! What the library needs of a typed service, beyond a plain state machine.
+
+use crate::embed::{Emission, Recorded, Shape, StateMachine, Value};
+use paxos_core::replica::StateDigests;
+use std::io;
+use std::sync::Arc;
+
+/// The state machine of a typed service. It has a shape, emits events, and has its digests computed in
+/// another thread. [`Typed`](crate::Typed) implements it for services in Rust, and the extension module for
+/// those in Python.
+pub trait TypedMachine: StateMachine {
+    /// The shape of this release. `None`: the service decodes its commands itself, as one in Python may.
+    fn shape(&self) -> Option<Arc<Shape>>;
+
+    /// Tells a service with a shape what the log has recorded for the active version. This runs before each
+    /// `restore`, and whenever the record changes. The result holds until the next call.
+    ///
+    /// # Errors
+    /// When this release would harm the state of the recorded one.
+    fn set_recorded_shape(&mut self, recorded: Recorded<'_>) -> Result<DigestScope, String>;
+
+    /// Applies a command that a door has judged, without the program's validators.
+    fn apply_judged(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
+        self.apply(command, reply);
+    }
+
+    /// How many bytes of events the replicas keep. `None`: the service emits none.
+    fn event_bytes_kept(&self) -> Option<usize> {
+        None
+    }
+
+    /// Returns the events since the last call. The first call comes before any command.
+    fn take_emitted(&mut self) -> Vec<Emission> {
+        Vec::new()
+    }
+
+    /// Copies the state, so that another thread computes the digest. `None`: ask [`StateMachine::digest`].
+    fn digest_job(&self) -> Option<DigestJob> {
+        None
+    }
+
+    /// Like [`TypedMachine::digest_job`], and the job also hashes the whole copy if there are new fields. With a
+    /// `trial` it upgrades the copy to that version in between.
+    fn comparison_job(&self, _trial: Option<u32>) -> Option<ComparisonJob> {
+        self.digest_job().map(without_new_fields)
+    }
+}
+
+/// What the digests of a release cover under one recorded shape.
+#[derive(Debug, Default)]
+pub struct DigestScope {
+    /// Identifies what a digest hashes, and how. Replicas compare only digests of the same scheme.
+    pub scheme: u64,
+    /// The fields of the state that the recorded shape lacks, and that only a whole digest covers.
+    pub new_fields: Vec<String>,
+}
+
+/// Computes the digest of a copy of a state. It fails if the state cannot be encoded.
+pub type DigestJob = Box<dyn FnOnce() -> io::Result<u64> + Send>;
+
+/// Computes all digests of a copy that replicas compare.
+pub type ComparisonJob = Box<dyn FnOnce() -> io::Result<StateDigests> + Send>;
+
+fn without_new_fields(job: DigestJob) -> ComparisonJob {
+    Box::new(|| Ok(StateDigests { common: job()?, whole: None }))
+}
