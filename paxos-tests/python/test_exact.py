@@ -15,9 +15,9 @@ import pydantic
 import pytest
 from machines import LONG
 from ordinary import CONSTRUCTORS, Cash, changed, describe, model
+from paxos._adapter import ServiceAdapter
 from paxos._door import Ruling
 from paxos._kit_door import KitDoor
-from paxos._machine import Adapter
 from paxos._messages import Rules
 from paxos.testing import Fixture
 from test_door import add, keeper_of
@@ -158,6 +158,6 @@ def test_such_a_model_is_still_checked_and_needs_a_door():
 
 
 def test_the_kit_sends_exact_forms():
-    (door := KitDoor()).follow(Adapter(keeper_of(poll_with())))
+    (door := KitDoor()).follow(ServiceAdapter(keeper_of(poll_with())))
     command = door.judge(add({"answers": "a"}))
     assert b"$exact" in command and door.has_judged(command)

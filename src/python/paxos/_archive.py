@@ -9,8 +9,9 @@ from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Generic, TypeVar, overload
 
 from . import _logging, _native
+from ._adapter import adapt
 from ._errors import Error
-from ._machine import Adapter, StateMachine
+from ._machine import StateMachine
 from ._values import Path, Position
 
 if TYPE_CHECKING:
@@ -79,7 +80,7 @@ def replay(
     if until is not None and before is not None:
         raise TypeError("give either `until` or `before`")
     _logging.start()
-    adapter = Adapter(machine)
+    adapter = adapt(machine)
     raised: list[BaseException] = []
 
     def holds() -> bool:

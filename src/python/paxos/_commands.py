@@ -24,6 +24,7 @@ from ._constraints import Constraints
 from ._declarations import Survey, has_constraints
 from ._defaults import MappingRestorer
 from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
+from ._machine import is_deferred, refuse_deferred
 from ._messages import (
     MISMATCH,
     RULES,
@@ -475,19 +476,6 @@ def split(plain: Any, address: str | None) -> tuple[str, Any]:
         raise ValueError("it must be the name of a method, or an object with that name as its only key")
     [(name, arguments)] = plain.items()
     return name, arguments
-
-
-def is_deferred(function: object) -> bool:
-    """Whether calling it runs none of its body."""
-    tests = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
-    return any(test(function) for test in tests)
-
-
-def refuse_deferred(result: object, name: str) -> None:
-    """Catches what is_deferred() cannot see, such as an `async def` behind a decorator."""
-    if inspect.iscoroutine(result):
-        result.close()
-        raise TypeError(f"{name}() returned a coroutine, which nothing awaits; make it a plain function")
 
 
 def failed(error: Error, outcome: Outcome) -> Error:

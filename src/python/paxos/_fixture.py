@@ -8,6 +8,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
 
 from . import _native
+from ._adapter import adapt
 from ._errors import Error
 from ._events import Event, to_event
 from ._machine import Adapter, StateMachine
@@ -30,7 +31,7 @@ class Fixture(Generic[M]):
 
     def __init__(self, service: M) -> None:
         self.service = service
-        self._replica = _FakeReplica(Adapter(service))
+        self._replica = _FakeReplica(adapt(service))
 
     def advance(self, seconds: float | datetime.timedelta) -> None:
         """Moves the clock. Each timer fires at exactly its deadline."""

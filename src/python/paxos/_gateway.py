@@ -9,16 +9,13 @@ import math
 import os
 import signal
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from . import _lifetime, _native
-from ._commands import Command, split
-from ._declarations import hides_fields
+from ._adapter import ServiceAdapter
 from ._errors import Error
 from ._logging import logger
-from ._machine import Adapter
-from ._messages import parse
 from ._replica import Replica
 from ._service import Service
 from ._values import Path
@@ -56,7 +53,9 @@ def serve(
     if not isinstance(replica, Replica):
         raise TypeError(f"expected a Service or a Replica, not {service!r}")
     adapter = replica._adapter
-    typed = (adapter.service_name, _answer, _redactor(adapter)) if adapter.is_typed else None
+    typed = None
+    if isinstance(adapter, ServiceAdapter):
+        typed = adapter.service_name, ServiceAdapter.answer, adapter.make_redactor()
     files = None if tls is None else (os.fsdecode(tls[0]), os.fsdecode(tls[1]))
     token_file = None if tokens is None else os.fsdecode(tokens)
     hosts = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)
@@ -94,29 +93,6 @@ class Server:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-
-def _answer(adapter: Adapter, query: bytes) -> bytes:
-    service: Service = adapter.machine
-    with adapter.lock:
-        try:
-            return service._answer(query)
-        except Exception:
-            logger.exception("a query from the gateway raised an exception")
-            raise
-
-
-def _redactor(adapter: Adapter) -> Callable[[bytes, bytes], bytes] | None:
-    commands: dict[str, Command] = getattr(adapter.machine, "_commands", {})
-    hiding = {name: command for name, command in commands.items() if hides_fields(command)}
-    return functools.partial(_redact, hiding, adapter.service_name) if hiding else None
-
-
-def _redact(hiding: dict[str, Command], address: str | None, command: bytes, reply: bytes) -> bytes:
-    if not reply.startswith(b'{"ok":'):
-        return reply
-    name, _ = split(parse(command), address)
-    return hiding[name].redact(reply) if name in hiding else reply
 
 
 def _catch(number: int) -> None:

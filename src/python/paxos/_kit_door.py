@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from . import _exact
+from ._adapter import ServiceAdapter
 from ._commands import split
 from ._door import Door, Ruling
-from ._machine import Adapter
 from ._messages import MISMATCH, Rules, parse, under
 
 
@@ -17,7 +17,7 @@ class KitDoor:
         self._address: str | None = None
         self._has_exact = False
 
-    def follow(self, adapter: Adapter) -> None:
+    def follow(self, adapter: ServiceAdapter) -> None:
         """The callers use the release of the first adapter."""
         if self._door is None and adapter.shape is not None:
             self._door, self._address = adapter.machine._keeper_.door, adapter.service_name

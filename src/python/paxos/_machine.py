@@ -8,10 +8,9 @@ import inspect
 import io
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, BinaryIO, NoReturn, TypeVar, cast
+from typing import TYPE_CHECKING, Any, BinaryIO, ClassVar, NoReturn, TypeVar
 
-from . import _models, _native, _reads
-from ._commands import Method, is_deferred, refuse_deferred
+from . import _native
 from ._logging import logger
 from ._timers import Timers
 from ._values import Position, Value, to_bytes
@@ -19,13 +18,13 @@ from ._values import Position, Value, to_bytes
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-    from ._door import Judgement
-    from ._service import Service
+    from ._status import ReplicaStatus
 
 T = TypeVar("T")
 Apply = Callable[[Value], object]
 
-_CHUNK = 1 << 18
+CHUNK = 1 << 18
+"""How many bytes of a snapshot pass between Python and the library at once."""
 _CALLBACKS = ("apply", "snapshot", "restore", "restore_from", "position")
 
 
@@ -106,19 +105,19 @@ class StateMachine:
 class Adapter:
     """Guards the machine with a lock, converts its results, and keeps its exceptions for the callers."""
 
+    is_typed: ClassVar[bool] = False
+    """Whether this is the adapter of a typed service, which native/machine/typed.rs asks for more."""
+
     def __init__(self, machine: StateMachine) -> None:
         if not callable(getattr(machine, "apply", None)) or isinstance(machine, type):
             raise TypeError(f"the state machine must be an object with a method apply(), not {machine!r}")
         self.machine: Any = machine
-        self.is_typed = getattr(machine, "_is_paxos_service", False) is True
-        self.has_position = _overrides(machine, "position")
-        self.has_digest = _overrides(machine, "digest")
+        self.has_position = overrides(machine, "position")
+        self.has_digest = overrides(machine, "digest")
         self.has_digested = self.digest_fails = False
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
-        self.has_records = _overrides(machine, "store_record") and _overrides(machine, "load_records")
-        # An older program may have a command or a helper with this name.
-        is_command = isinstance(inspect.getattr_static(machine, "on_batch_end", None), Method)
-        ends_batches = _overrides(machine, "on_batch_end") and not is_command
+        self.has_records = overrides(machine, "store_record") and overrides(machine, "load_records")
+        ends_batches = self._ends_batches()  # An older program may have a helper with this name.
         self.has_batches = ends_batches and self.has_position
         if ends_batches and not self.has_position:
             logger.warning("the replica will not call on_batch_end(), because the class lacks position()")
@@ -139,57 +138,37 @@ class Adapter:
         optional = {
             "on_timer": self.has_timers,
             "on_upgrade": self.service_versions is not None,
-            "on_restore": self.is_typed,
             "store_record": self.has_records,
             "load_records": self.has_records,
             "on_batch_end": self.has_batches,
         }
-        for name in (*_CALLBACKS, *(name for name, is_used in optional.items() if is_used)):
-            if is_deferred(getattr(machine, name, None)):
-                raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
-        self.built_in: set[str] = set()
-        """The methods that a typed service has not overridden. They have quicker ways."""
-        self.shape: tuple[str, Callable[[bytes], Judgement], bool] | None = None
-        """That of a typed service, and how to judge its calls. See native/shape.rs."""
-        self.emitter = _native.Emitter()
-        self.event_bytes: int | None = None
-        if self.is_typed:
-            service = cast("Service", machine)
-            service._prepare()
-            if not self.has_position:
-                service._keeper_.emitter, self.event_bytes = self.emitter, service.service_event_bytes
-            self.built_in = {"digest", *_CALLBACKS} - service._keeper_.release.overridden
-            if "apply" in self.built_in:
-                door = service._keeper_.door
-                self.shape = service._keeper_.shape, door.judge, door.only_draws and not door.needs_door
+        self._require_plain_functions(*_CALLBACKS, *(name for name, is_used in optional.items() if is_used))
 
     def note(self, error: BaseException) -> None:
         """Sees every exception of the state machine. The test kit overrides this."""
 
     def read(self, machine: Any, look: Callable[[Any], T]) -> T:
         """Returns look(machine). The caller holds the lock."""
-        return _reads.read(machine, look) if self.is_typed else look(machine)
+        return look(machine)
 
     def attach(self, replica: object) -> None:
-        """Tells a typed service that it runs."""
-        self.machine._replica = replica
-        if "snapshot" in self.built_in:
-            _reads.guarded[id(self)] = self.machine._keeper_.defaultdicts
+        """Call this once the replica has opened."""
 
     def release(self) -> None:
         """Call this once the replica has ended. The garbage collector cannot see that the library holds this
         adapter, so a machine that refers to its replica would live for ever."""
         self.is_whole = False
         self.machine = None
-        _reads.guarded.pop(id(self), None)
+
+    def check_upgrade(self, version: int, status: ReplicaStatus) -> None:
+        """Raises Unsupported if a replica with this status should not begin the upgrade."""
 
     def begin_batch(self) -> tuple[Apply, Apply]:
         """Takes the lock for a run of commands. The library calls the results itself, which saves each
-        command a frame. The second is for commands that a door has judged."""
+        command a frame. The second is for commands that need no further validation."""
         apply = self.machine.apply
-        appliers = apply, self.machine._apply_judged_ if self.shape else apply
         self.lock.acquire()
-        return appliers
+        return apply, apply
 
     def end_batch(self) -> None:
         self.lock.release()
@@ -207,8 +186,7 @@ class Adapter:
     def on_timer(self, key: bytes) -> None:
         with self.lock:
             try:
-                on_timer = self.machine._fire if self.is_typed else self.machine.on_timer
-                refuse_deferred(on_timer(key), "on_timer")
+                refuse_deferred(self._fire(key), "on_timer")
             except BaseException as error:
                 self.fail("on_timer", error)
 
@@ -235,31 +213,6 @@ class Adapter:
     def on_upgrade(self, version: int) -> None:
         if hasattr(self.machine, "on_upgrade"):
             self.run("on_upgrade", version)
-
-    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> int:
-        """Returns the scheme of the digests from now on. An exception refuses the shape."""
-        with self.lock:
-            service: Service = self.machine
-            service._keeper_.set_recorded(has_shapes, shape)
-            return service._keeper_.digest_scheme(service)
-
-    def start_digest(self) -> _native.StateCopy | None:
-        """Copies the state of a typed service, which another thread then hashes. After None, the library asks
-        digest(). An exception means that the state cannot be saved either."""
-        if "digest" not in self.built_in or not self.has_digest:
-            return None
-        if self.shape is None and self.machine._awaits_upgrade():  # The library takes it for a StateMachine.
-            return None
-        with self.lock:
-            try:
-                state = cast("Service", self.machine)._keeper_.copy_for_digest(self.machine)
-            except BaseException as error:
-                if "snapshot" not in self.built_in:
-                    return None
-                self.note(error)
-                raise
-            self.has_digested = True
-            return state
 
     def digest(self) -> int | None:
         """An exception in the first call ends the comparison: an older program may mean something else by the
@@ -293,9 +246,7 @@ class Adapter:
         """An exception counts as a failed save, which the replica retries."""
         with self.lock:
             try:
-                if "snapshot" in self.built_in:
-                    return functools.partial(self._write, self.machine._keeper_.start_snapshot(self.machine))
-                state = self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
+                state = self._copy_state()
                 if state is None:
                     return None
                 refuse_deferred(state, "snapshot")
@@ -307,17 +258,10 @@ class Adapter:
         with self.lock:
             self.is_whole = False
             try:
-                file = io.BufferedReader(_File(stream), _CHUNK)
-                if _overrides(self.machine, "restore_from"):
-                    refuse_deferred(self.machine.restore_from(file), "restore_from")
-                elif "restore" in self.built_in:
-                    self.machine._keeper_.restore(self.machine, functools.partial(stream.read, _CHUNK))
-                else:
-                    refuse_deferred(self.machine.restore(file.read()), "restore")
-                while stream.read(_CHUNK):  # damage may show only at the end
+                self._load_state(stream)
+                while stream.read(CHUNK):  # damage may show only at the end
                     pass
-                if self.is_typed and inspect.ismethod(self.machine.on_restore):
-                    refuse_deferred(_reads.read(self.machine, lambda one: one.on_restore()), "on_restore")
+                self._finish_restore()
             except BaseException as error:
                 self.note(error)
                 self.restore_error = error
@@ -339,7 +283,7 @@ class Adapter:
             if isinstance(state, bytes):
                 stream.write(state)
             else:
-                with io.BufferedWriter(_File(stream), _CHUNK) as file:
+                with io.BufferedWriter(_File(stream), CHUNK) as file:
                     refuse_deferred(state(file), "the function of snapshot")
             self.save_error = None
         except BaseException as error:
@@ -352,14 +296,38 @@ class Adapter:
     def fail(self, method: str, error: BaseException) -> NoReturn:
         self.note(error)
         self.is_whole, self.fatal_error = False, error
-        logger.error("the state machine's %s() raised an exception", method, exc_info=error)
-        if self.is_typed and _models.is_validation_error(error):
-            logger.error(
-                "a model that the service builds itself has refused its data, and the state may be half "
-                "changed. Take the model as an argument, so that only its caller fails. To get past this "
-                "command, catch ValidationError in it and raise paxos.Rejected"
-            )
+        self._log_failure(method, error)
         raise error
+
+    def _require_plain_functions(self, *methods: str) -> None:
+        for name in methods:
+            if is_deferred(getattr(self.machine, name, None)):
+                raise TypeError(f"the state machine's {name}() must be a plain function: nothing awaits it")
+
+    # A subclass may replace the following steps.
+
+    def _ends_batches(self) -> bool:
+        return overrides(self.machine, "on_batch_end")
+
+    def _fire(self, key: bytes) -> object:
+        return self.machine.on_timer(key)
+
+    def _copy_state(self) -> Any:
+        """Returns what StateMachine.snapshot() does."""
+        return self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
+
+    def _load_state(self, stream: _native.Stream) -> None:
+        file = io.BufferedReader(_File(stream), CHUNK)
+        if overrides(self.machine, "restore_from"):
+            refuse_deferred(self.machine.restore_from(file), "restore_from")
+        else:
+            refuse_deferred(self.machine.restore(file.read()), "restore")
+
+    def _finish_restore(self) -> None:
+        """Runs once the whole snapshot has proved intact."""
+
+    def _log_failure(self, method: str, error: BaseException) -> None:
+        logger.error("the state machine's %s() raised an exception", method, exc_info=error)
 
 
 class _File(io.RawIOBase):
@@ -387,7 +355,21 @@ class _File(io.RawIOBase):
         return len(data)
 
 
-def _overrides(machine: object, name: str) -> bool:
+def is_deferred(function: object) -> bool:
+    """Whether calling it runs none of its body."""
+    tests = inspect.iscoroutinefunction, inspect.isasyncgenfunction, inspect.isgeneratorfunction
+    return any(test(function) for test in tests)
+
+
+def refuse_deferred(result: object, name: str) -> None:
+    """Catches what is_deferred() cannot see, such as an `async def` behind a decorator."""
+    if inspect.iscoroutine(result):
+        result.close()
+        raise TypeError(f"{name}() returned a coroutine, which nothing awaits; make it a plain function")
+
+
+def overrides(machine: object, name: str) -> bool:
+    """Whether the machine has this method, and not from StateMachine."""
     method = getattr(machine, name, None)
     return callable(method) and getattr(method, "__func__", None) is not getattr(StateMachine, name)
 

@@ -5,6 +5,7 @@ from typing import Any, final, type_check_only
 
 from typing_extensions import Self
 
+from ._adapter import ServiceAdapter
 from ._machine import Adapter
 from ._state import Builders, Forms
 from ._values import Position, Value
@@ -187,7 +188,9 @@ class Server:
     def __new__(
         cls,
         replica: Replica,
-        typed: tuple[str | None, Callable[[Adapter, bytes], bytes], Callable[[bytes, bytes], bytes] | None]
+        typed: tuple[
+            str | None, Callable[[ServiceAdapter, bytes], bytes], Callable[[bytes, bytes], bytes] | None
+        ]
         | None,
         address: str,
         tokens: str | None,

@@ -10,6 +10,7 @@ from random import Random
 from typing import Any
 
 from . import _reads
+from ._adapter import ServiceAdapter
 from ._commands import Query
 from ._machine import Adapter
 from ._messages import MISMATCH, parse
@@ -27,7 +28,7 @@ class QueryCheck:
         self.finding: str | None = None
 
     def __call__(self, before: Adapter, after: Adapter, command: bytes | None, reply: bytes) -> bool:
-        if not after.is_typed or not (self._queries or after.machine._queries):
+        if not isinstance(after, ServiceAdapter) or not (self._queries or after.machine._queries):
             return True
         for message in command or b"", reply:
             with contextlib.suppress(ValueError):
@@ -44,7 +45,7 @@ class QueryCheck:
                 return False
         return True
 
-    def _looks(self, adapter: Adapter) -> Iterator[tuple[str, Callable[[Any], object]]]:
+    def _looks(self, adapter: ServiceAdapter) -> Iterator[tuple[str, Callable[[Any], object]]]:
         for name, query in adapter.machine._queries.items():
             yield name, functools.partial(self._guess, query)
         for given in self._queries:

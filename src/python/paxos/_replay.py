@@ -18,7 +18,7 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._machine import Adapter
+from ._adapter import ServiceAdapter
 from ._timers import Timers, _key
 
 HASH_SEEDS = (1, 2, 3, 4)
@@ -101,12 +101,12 @@ def main(directory: str) -> None:
         sys.modules["__main__"] = sys.modules[spec.name] = module = importlib.util.module_from_spec(spec)
         spec.loader.exec_module(module)
     machine = pickle.loads(factory)
-    results = [list(_replay(Adapter(machine()), events)) for events in runs]
+    results = [list(_replay(ServiceAdapter(machine()), events)) for events in runs]
     Path(directory, os.environ["PYTHONHASHSEED"]).write_text(json.dumps(results))
     os._exit(0)  # The program's modules may have started threads.
 
 
-def _replay(adapter: Adapter, events: list[Event]) -> Iterator[dict[str, object]]:
+def _replay(adapter: ServiceAdapter, events: list[Event]) -> Iterator[dict[str, object]]:
     """Yields what must be the same in every process after each event."""
     service, timers = adapter.machine, _RecordedTimers()
     if adapter.has_timers:
@@ -124,7 +124,7 @@ def _replay(adapter: Adapter, events: list[Event]) -> Iterator[dict[str, object]
         yield {"the reply": None if is_refusal else repr(reply), "an event": emitted, **observe(adapter)}
 
 
-def observe(adapter: Adapter) -> dict[str, object]:
+def observe(adapter: ServiceAdapter) -> dict[str, object]:
     """Returns a hash for each part of a service's state, under the words that describe the part."""
     if not adapter.built_in >= {"snapshot", "digest"}:
         return {"the digest": adapter.digest()}

@@ -11,12 +11,12 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
 
 from . import _reads
-from ._commands import Command, Method, Query, decode, is_deferred, refusal
+from ._commands import Command, Method, Query, decode, refusal
 from ._declarations import find_gaps, hides_fields
 from ._door import Door
 from ._keeper import Keeper
 from ._logging import logger
-from ._machine import StateMachine
+from ._machine import StateMachine, is_deferred
 from ._messages import MISMATCH, RECORDED_DEFAULTS, RULES, Rules, dump, under
 from ._release import Release
 from ._timers import Timers

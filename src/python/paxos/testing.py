@@ -19,6 +19,7 @@ from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from . import _native, _replay
+from ._adapter import ServiceAdapter, is_service
 from ._fixture import Fixture
 from ._kit_door import KitDoor
 from ._machine import Adapter, Apply, StateMachine
@@ -88,8 +89,11 @@ def simulate(
         return call
 
     def adapter(make: Callable[[], StateMachine]) -> Adapter:
-        made = _RecordingAdapter(make(), errors, door)
-        if make is machine and made.is_typed:
+        subject = make()
+        if not is_service(subject):
+            return _KitAdapter(subject, errors, door)
+        made = _RecordingAdapter(subject, errors, door)
+        if make is machine:
             door.follow(made)
             histories.append(made.history)
         return made
@@ -146,29 +150,43 @@ def _counterexample(seed: int, text: str) -> Counterexample:
     return error
 
 
-class _RecordingAdapter(Adapter):
-    """Keeps each exception of the state machine, including those that a real replica would survive."""
+class _KitAdapter(Adapter):
+    """Keeps each exception of the state machine, including those that a real replica would survive. A command
+    that the door has refused does not reach the state machine."""
 
     def __init__(self, machine: StateMachine, errors: list[BaseException], door: KitDoor) -> None:
         super().__init__(machine)
-        self._errors, self._door, self._is_recording = errors, door, self.is_typed
-        self.history: list[_replay.Event] = []
-        """What has changed the state, until the first restore."""
+        self._errors, self._door = errors, door
 
     def note(self, error: BaseException) -> None:
         self._errors.append(error)
 
     def begin_batch(self) -> tuple[Apply, Apply]:
-        apply, apply_judged = super().begin_batch()
+        appliers = super().begin_batch()
 
-        def record_and_apply(command: Value) -> object:
-            if (reply := self._door.refusals.get(command.bytes)) is not None:
-                return reply
-            is_judged = self.shape is not None and self._door.has_judged(command.bytes)
-            self._record("_apply_judged_" if is_judged else "apply", command)
-            return (apply_judged if is_judged else apply)(command)
+        def apply(command: Value) -> object:
+            reply = self._door.refusals.get(command.bytes)
+            return self._apply(command, *appliers) if reply is None else reply
 
-        return record_and_apply, record_and_apply
+        return apply, apply
+
+    def _apply(self, command: Value, apply: Apply, apply_judged: Apply) -> object:
+        return apply(command)
+
+
+class _RecordingAdapter(_KitAdapter, ServiceAdapter):
+    """Also records the calls of a typed service, so that other processes can repeat them."""
+
+    def __init__(self, machine: StateMachine, errors: list[BaseException], door: KitDoor) -> None:
+        super().__init__(machine, errors, door)
+        self._is_recording = True
+        self.history: list[_replay.Event] = []
+        """What has changed the state, until the first restore."""
+
+    def _apply(self, command: Value, apply: Apply, apply_judged: Apply) -> object:
+        is_judged = self.shape is not None and self._door.has_judged(command.bytes)
+        self._record("_apply_judged_" if is_judged else "apply", command)
+        return (apply_judged if is_judged else apply)(command)
 
     def on_timer(self, key: bytes) -> None:
         self._record("on_timer", key)
