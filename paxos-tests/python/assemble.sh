@@ -6,5 +6,8 @@ root=$(dirname "$(readlink -f "$0")")/../..
 built=${BUILT:-$root/target/debug}
 [[ -f $built/libpaxos_python.so ]] || (cd "$root" && cargo build --package paxos-python)
 rm -rf -- "${1:?usage: assemble.sh DIR}/paxos"
-install -D -m 644 -t "$1/paxos" "$root"/src/python/paxos/{*.py,*.pyi,py.typed}
+shopt -s globstar
+for file in "$root"/src/python/paxos/{**/*.py,*.pyi,py.typed}; do
+    install -D -m 644 -- "$file" "$1/${file#"$root"/src/python/}"
+done
 install -- "$built/libpaxos_python.so" "$1/paxos/_native.abi3.so"

@@ -15,7 +15,7 @@ from typing import Annotated, Generic, Literal, Optional, TypeVar, Union
 import paxos
 import pydantic
 import pytest
-from paxos._code import is_constant, uses_of
+from paxos._typed.reflection._code import is_constant, uses_of
 from paxos.testing import Fixture
 from test_models import store_of
 from test_services import Point, prepared

@@ -11,7 +11,7 @@ import pydantic
 import pytest
 from machines import LONG
 from ordinary import Cash, Tags, describe, model
-from paxos._messages import Rules
+from paxos._typed.conversion._messages import Rules
 from paxos.testing import Fixture
 from test_door import add, keeper_of
 

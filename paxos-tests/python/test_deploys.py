@@ -16,7 +16,7 @@ import pydantic
 import pytest
 from machines import LONG, until
 from ordinary import Line
-from paxos._state_shape import describe_start
+from paxos._typed.state._state_shape import describe_start
 from releases import CLEANUP, FIRST, HARMFUL, OTHER_START, SAFE, add, build
 from test_services import prepared
 

@@ -13,8 +13,8 @@ import paxos
 import pydantic
 import pytest
 from machines import LONG
-from paxos._door import Ruling
-from paxos._messages import Rules
+from paxos._typed._door import Ruling
+from paxos._typed.conversion._messages import Rules
 from paxos.remote import Remote
 from paxos.testing import Fixture, simulate
 from pydantic import AfterValidator, BaseModel, Field, PositiveInt
@@ -371,7 +371,7 @@ def test_the_kit_lets_commands_pass_the_door(monkeypatch):
 
         return Shop
 
-    monkeypatch.setattr(paxos._replay, "HASH_SEEDS", (1,))  # Each further process costs a second.
+    monkeypatch.setattr(paxos._typed.kit._replay, "HASH_SEEDS", (1,))  # Each further process costs a second.
     simulate(
         release(100, (1, 2)),
         lambda random: add({"count": random.randrange(-20, 120)}),

@@ -15,10 +15,10 @@ import pydantic
 import pytest
 from machines import LONG
 from ordinary import CONSTRUCTORS, Cash, changed, describe, model
-from paxos._adapter import ServiceAdapter
-from paxos._door import Ruling
-from paxos._kit_door import KitDoor
-from paxos._messages import Rules
+from paxos._typed._adapter import ServiceAdapter
+from paxos._typed._door import Ruling
+from paxos._typed.conversion._messages import Rules
+from paxos._typed.kit._kit_door import KitDoor
 from paxos.testing import Fixture
 from test_door import add, keeper_of
 from test_services import prepared

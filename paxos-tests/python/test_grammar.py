@@ -9,8 +9,8 @@ import paxos
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
-from paxos._grammar import READERS
-from paxos._messages import TEXTS
+from paxos._typed.conversion._grammar import READERS
+from paxos._typed.conversion._messages import TEXTS
 from test_models import store_of
 from test_services import prepared
 from test_state import seeded

@@ -84,7 +84,7 @@ def test_a_value_that_would_change_on_its_way_is_refused():
 
 def test_no_replica_draws_its_own_default():
     def apply(command):
-        return prepared(Desk())._dispatch(paxos._messages.Rules.PLAIN, command)
+        return prepared(Desk())._dispatch(paxos._typed.conversion._messages.Rules.PLAIN, command)
 
     assert b"id is missing" in apply(b'{"order":{"order":{}}}')
     assert apply(b'{"order":{"order":{"id":"%032d"}}}' % 1) == b'{"ok":["new"]}'

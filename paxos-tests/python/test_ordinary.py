@@ -8,7 +8,7 @@ from pathlib import Path
 import paxos
 import pytest
 from ordinary import CALLS, PROGRAMS, REFUSED, STATES, describe, holder_of, run_call, saved_state
-from paxos._door import Door
+from paxos._typed._door import Door
 from paxos.testing import Fixture
 
 RECORDS = {

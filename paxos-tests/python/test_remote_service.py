@@ -17,7 +17,7 @@ import pydantic
 import pytest
 from machines import LONG, configure
 from ordinary import CALLS, describe, holder_of
-from paxos._remote_service import THREADS
+from paxos._typed._remote_service import THREADS
 from paxos.locks import Lock, Locks
 from paxos.remote import Refused, Remote
 from ports import draw_ports

@@ -12,8 +12,8 @@ import uuid
 import paxos
 import pytest
 from machines import LONG, configure, until
-from paxos._annotations import parse_type
-from paxos._messages import converter
+from paxos._typed.conversion._messages import converter
+from paxos._typed.reflection._annotations import parse_type
 
 
 class Locks(paxos.Service):

@@ -11,6 +11,7 @@ import functools
 import hashlib
 import itertools
 import json
+import pickle
 import threading
 import types
 import typing
@@ -114,6 +115,12 @@ def test_a_defaultdict_keeps_its_factory():
         with pytest.raises(TypeError, match="value: .* factory"):
             restored(defaultdict(factory))
     assert next(numbers) == 0
+
+
+def test_a_pickle_of_a_restored_defaultdict_names_what_earlier_releases_have():
+    for factory, name in (lambda: 5, b"_Prototype"), (tree, b"_tree"):
+        data = pickle.dumps(restored(defaultdict(factory)), protocol=0)
+        assert b"cpaxos._state\n%s\n" % name in data and pickle.loads(data)["new"] == factory()
 
 
 @pytest.mark.parametrize("wrap", [lambda one: [one], lambda one: (one,), lambda one: Town("", {1: one})])

@@ -14,7 +14,7 @@ import paxos
 import pytest
 from machines import LONG
 from ordinary import Card, Cash, Lane, Line, Point
-from paxos import _release
+from paxos._typed import _release
 from test_door import keeper_of
 from test_services import prepared
 

@@ -1,4 +1,4 @@
-//! Tells a read which `defaultdict`s its lookups have added keys to. `paxos/_reads.py` removes the keys.
+//! Tells a read which `defaultdict`s its lookups have added keys to. `paxos._typed._reads` removes them.
 //!
 //! Commands create ordinary `defaultdict`s anywhere in the state, and searching the state before each
 //! read would take as long as a copy. So a descriptor stands in front of `defaultdict.__missing__`.
@@ -18,7 +18,7 @@ thread_local! {
 pub struct MissObserver {
     /// `__get__` of the original method.
     bind: Py<PyAny>,
-    /// `paxos._reads.guarded`, and `__get__` of the method for those dictionaries.
+    /// `paxos._typed._reads.guarded`, and `__get__` of the method for those dictionaries.
     guarded: Py<PyDict>,
     bind_default: Py<PyAny>,
 }

@@ -13,7 +13,7 @@ thread_local! {
     static INTERRUPTION: Cell<Option<PyErr>> = const { Cell::new(None) };
 }
 
-/// `judge` is `paxos._door.Door.judge`. With `only_respells` its sole work is to remove the space before
+/// `judge` is `Door.judge` in Python. With `only_respells` its sole work is to remove the space before
 /// the offset of a time, so other calls skip it. Entering Python would slow them by several percent.
 pub fn parse((text, judge, only_respells): (String, Bound<'_, PyAny>, bool)) -> PyResult<Arc<Shape>> {
     let judge = Held::new(judge);
@@ -36,7 +36,7 @@ pub fn parse((text, judge, only_respells): (String, Bound<'_, PyAny>, bool)) -> 
     Shape::parse(&text, door).map_err(PyTypeError::new_err)
 }
 
-/// Reads a `paxos._door.Judgement`.
+/// Reads a `paxos._typed._door.Judgement`.
 fn judgement(answer: &Bound<'_, PyAny>) -> PyResult<Judgement> {
     let (kind, result, is_validated, exact): (u8, Bound<'_, PyBytes>, bool, Bound<'_, PyBytes>) =
         answer.extract()?;

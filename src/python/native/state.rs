@@ -1,4 +1,4 @@
-//! Snapshots and digests of a typed service. `paxos/_state.py` describes the format.
+//! Snapshots and digests of a typed service. `paxos/_typed/state/_state.py` describes the format.
 //!
 //! Calls wait only while [`capture`] copies the Python objects into a [`Graph`]. Encoding and
 //! hashing work on that copy, without the GIL.
@@ -39,7 +39,7 @@ impl StateCopy {
 
 #[pymethods]
 impl StateCopy {
-    /// `forms` is a `paxos._state.Forms`, which explains every type that is not built in.
+    /// `forms` is a `paxos._typed.state._state.Forms`, which explains every type that is not built in.
     #[new]
     fn new<'py>(attributes: Vec<(String, Bound<'py, PyAny>)>, forms: Bound<'py, PyAny>) -> PyResult<Self> {
         Ok(StateCopy(Arc::new(capture::capture(attributes, forms)?)))

@@ -8,7 +8,6 @@ objects.
 
 from ._archive import Replayed, replay
 from ._client import Client
-from ._commands import command, query
 from ._config import Config
 from ._errors import (
     Ended,
@@ -36,9 +35,10 @@ from ._machine import StateMachine
 from ._members import Member, MemberList, Members
 from ._node import Node
 from ._replica import Call, Replica, request_id
-from ._service import Service
 from ._status import Agreement, ReplicaStatus
 from ._timers import Timers
+from ._typed._commands import command, query
+from ._typed._service import Service
 from ._values import Path as Path
 from ._values import Position, RequestId, Value
 

@@ -9,9 +9,9 @@ from datetime import datetime, timedelta, timezone
 from typing import TYPE_CHECKING, Generic, TypeVar, overload
 
 from . import _logging, _native
-from ._adapter import adapt
 from ._errors import Error
 from ._machine import StateMachine
+from ._typed._adapter import adapt
 from ._values import Path, Position
 
 if TYPE_CHECKING:

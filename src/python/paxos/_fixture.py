@@ -8,11 +8,11 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, Generic, NoReturn, TypeVar
 
 from . import _native
-from ._adapter import adapt
 from ._errors import Error
 from ._events import Event, to_event
 from ._machine import Adapter, StateMachine
 from ._replica import _Look
+from ._typed._adapter import adapt
 from ._values import RequestId, to_bytes
 
 if TYPE_CHECKING:

@@ -13,11 +13,11 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING
 
 from . import _lifetime, _native
-from ._adapter import ServiceAdapter
 from ._errors import Error
 from ._logging import logger
 from ._replica import Replica
-from ._service import Service
+from ._typed._adapter import ServiceAdapter
+from ._typed._service import Service
 from ._values import Path
 from ._waiting import deadline_after, wait
 

@@ -5,9 +5,9 @@ from typing import Any, final, type_check_only
 
 from typing_extensions import Self
 
-from ._adapter import ServiceAdapter
 from ._machine import Adapter
-from ._state import Builders, Forms
+from ._typed._adapter import ServiceAdapter
+from ._typed.state._state import Builders, Forms
 from ._values import Position, Value
 
 __all__ = [

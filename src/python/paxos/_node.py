@@ -16,7 +16,7 @@ from ._learner import Learner
 from ._machine import StateMachine
 from ._members import Members, joined_config
 from ._replica import Replica
-from ._service import Service
+from ._typed._service import Service
 from ._values import Path, Position
 from ._waiting import deadline_after, wait, wait_async
 

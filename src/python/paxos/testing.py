@@ -18,12 +18,13 @@ from dataclasses import dataclass
 from random import Random
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
-from . import _native, _replay
-from ._adapter import ServiceAdapter, is_service
+from . import _native
 from ._fixture import Fixture
-from ._kit_door import KitDoor
 from ._machine import Adapter, Apply, StateMachine
-from ._query_check import QueryCheck
+from ._typed._adapter import ServiceAdapter, is_service
+from ._typed.kit import _replay
+from ._typed.kit._kit_door import KitDoor
+from ._typed.kit._query_check import QueryCheck
 from ._values import Value, to_bytes
 
 if TYPE_CHECKING:

@@ -7,7 +7,7 @@ use pyo3::types::{PyBool, PyBytes, PyDict, PyFloat, PyFrozenSet, PyInt, PyList, 
 use std::collections::{BTreeMap, HashMap};
 use std::rc::Rc;
 
-// The first forms of `paxos._state.Forms`.
+// The first forms of `paxos._typed.state._state.Forms`.
 const LIST: u32 = 0;
 const TUPLE: u32 = 1;
 const SET: u32 = 2;

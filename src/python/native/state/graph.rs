@@ -55,7 +55,7 @@ pub struct Form {
     pub names: Vec<String>,
 }
 
-/// What the cells of a node mean. `paxos._kinds.Body` numbers them alike.
+/// What the cells of a node mean. `paxos._typed.state._kinds.Body` numbers them alike.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Body {
     /// `a`

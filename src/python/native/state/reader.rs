@@ -1,7 +1,7 @@
 //! Reads a snapshot piece by piece, without recursion.
 //!
 //! This file makes only scalars, lists and dictionaries. For each tag it asks a
-//! `paxos._state.Builders`, which knows a fixed set of types. So a snapshot cannot name any code.
+//! `paxos._typed.state._state.Builders`, which knows a fixed set of types. So a snapshot cannot name any code.
 
 use super::graph::Body;
 use super::tokens::Tokens;

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from . import _exact
-from ._adapter import ServiceAdapter
-from ._commands import split
-from ._door import Door, Ruling
-from ._messages import MISMATCH, Rules, parse, under
+from .. import _exact
+from .._adapter import ServiceAdapter
+from .._commands import split
+from .._door import Door, Ruling
+from ..conversion._messages import MISMATCH, Rules, parse, under
 
 
 class KitDoor:

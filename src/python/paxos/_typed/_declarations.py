@@ -9,11 +9,11 @@ import functools
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
-from . import _models
-from ._annotations import ANY, Form, Type, parse_type
-from ._classes import guesses_members, has_fields, hidden_fields, is_typed_dict, types_of
-from ._grammar import READERS
-from ._messages import record_fields
+from .conversion._grammar import READERS
+from .conversion._messages import record_fields
+from .reflection import _models
+from .reflection._annotations import ANY, Form, Type, parse_type
+from .reflection._classes import guesses_members, has_fields, hidden_fields, is_typed_dict, types_of
 
 if TYPE_CHECKING:
     from ._commands import Method

@@ -9,8 +9,8 @@ import zoneinfo
 from collections.abc import Callable
 from typing import Any, NamedTuple
 
-from ._messages import TEXTS
-from ._models import has_zone_rules
+from ..conversion._messages import TEXTS
+from ..reflection._models import has_zone_rules
 
 
 class Body(enum.IntEnum):

@@ -16,9 +16,17 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from . import _grammar, _models
-from ._annotations import ANY, Form, Type, parse_type
-from ._classes import declarations, derived_fields, fields_of, has_fields, intercepts_fields, required_fields
+from ..reflection import _models
+from ..reflection._annotations import ANY, Form, Type, parse_type
+from ..reflection._classes import (
+    declarations,
+    derived_fields,
+    fields_of,
+    has_fields,
+    intercepts_fields,
+    required_fields,
+)
+from . import _grammar
 
 _COMMON_TIME = re.compile(r"\d{4}-\d\d-\d\d([T ]([01]\d|2[0-3]):\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?")
 """Pydantic and `_grammar` agree on these."""

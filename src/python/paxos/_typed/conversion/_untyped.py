@@ -8,9 +8,10 @@ import functools
 from collections.abc import Callable
 from typing import Any
 
-from ._annotations import parse_type
-from ._classes import fields_of, is_hidden, is_record
-from ._logging import logger
+from paxos._logging import logger
+
+from ..reflection._annotations import parse_type
+from ..reflection._classes import fields_of, is_hidden, is_record
 from ._messages import DEPTH_MAX, MISMATCH, Converter, converter, to_text
 
 _BITS_MAX = 1990

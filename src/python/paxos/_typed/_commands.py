@@ -17,15 +17,15 @@ import typing
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple, Protocol, TypeVar, cast
 
-from . import _annotations, _models, _unset
-from ._annotations import ANY, Type
-from ._classes import resolve_types
-from ._constraints import Constraints
+from paxos._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
+from paxos._machine import is_deferred, refuse_deferred
+from paxos._values import RequestId
+
 from ._declarations import Survey, has_constraints
-from ._defaults import MappingRestorer
-from ._errors import Error, IdReused, Malformed, Outcome, Rejected, reentrant, rejected
-from ._machine import is_deferred, refuse_deferred
-from ._messages import (
+from .conversion import _unset
+from .conversion._constraints import Constraints
+from .conversion._defaults import MappingRestorer
+from .conversion._messages import (
     MISMATCH,
     RULES,
     Converter,
@@ -39,8 +39,10 @@ from ._messages import (
     under,
     with_tags,
 )
-from ._untyped import plain_or_explanation
-from ._values import RequestId
+from .conversion._untyped import plain_or_explanation
+from .reflection import _annotations, _models
+from .reflection._annotations import ANY, Type
+from .reflection._classes import resolve_types
 
 if TYPE_CHECKING:
     from uuid import UUID

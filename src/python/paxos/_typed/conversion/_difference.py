@@ -13,8 +13,8 @@ import uuid
 from collections.abc import Iterable
 from typing import Any
 
-from . import _models
-from ._classes import cached_properties, is_record
+from ..reflection import _models
+from ..reflection._classes import cached_properties, is_record
 
 _ATOMS = frozenset(
     (type(None), bool, int, float, str, bytes, decimal.Decimal, uuid.UUID, datetime.date, datetime.timedelta)

@@ -7,9 +7,9 @@ import copy
 import functools
 from typing import Any
 
-from . import _models
-from ._classes import field_names, fields_of, fixed_defaults, is_record
-from ._code import functions_in, uses_of
+from ..reflection import _models
+from ..reflection._classes import field_names, fields_of, fixed_defaults, is_record
+from ..reflection._code import functions_in, uses_of
 
 _MAPPINGS = (collections.Counter, collections.defaultdict, collections.OrderedDict)
 """These pass for a `dict` in JSON, and an exact form can hold them."""

@@ -11,8 +11,9 @@ import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from . import _native
-from ._classes import cached_properties
+from paxos import _native
+
+from .reflection._classes import cached_properties
 
 if TYPE_CHECKING:
     from ._service import Service

@@ -18,8 +18,9 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ._adapter import ServiceAdapter
-from ._timers import Timers, _key
+from paxos._timers import Timers, _key
+
+from .._adapter import ServiceAdapter
 
 HASH_SEEDS = (1, 2, 3, 4)
 """Two strings have the same order in all these processes once in eight times."""

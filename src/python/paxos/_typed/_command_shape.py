@@ -7,11 +7,11 @@ import hashlib
 from collections.abc import Collection, Mapping
 from typing import Any, TypedDict
 
-from ._annotations import ANY, Form, Type
-from ._classes import fixed_defaults, has_fields, is_typed_dict, plain_fields_of
 from ._commands import Command
-from ._messages import MISMATCH, Converter, Defaults, dump, record_fields, to_text
 from ._unions import sort_members
+from .conversion._messages import MISMATCH, Converter, Defaults, dump, record_fields, to_text
+from .reflection._annotations import ANY, Form, Type
+from .reflection._classes import fixed_defaults, has_fields, is_typed_dict, plain_fields_of
 
 
 def describe_commands(commands: Mapping[str, Command], retired: Collection[str]) -> dict[str, Any]:

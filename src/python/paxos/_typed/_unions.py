@@ -11,9 +11,9 @@ import datetime
 import enum
 from typing import Any
 
-from ._annotations import Form, Type
-from ._classes import guesses_members, has_fields, intercepts_fields, required_fields
-from ._messages import TEXTS, record_fields
+from .conversion._messages import TEXTS, record_fields
+from .reflection._annotations import Form, Type
+from .reflection._classes import guesses_members, has_fields, intercepts_fields, required_fields
 
 _JSON_KINDS: dict[object, str] = {
     **dict.fromkeys((None, type(None)), "null"),

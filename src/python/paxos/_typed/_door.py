@@ -20,15 +20,16 @@ import enum
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from . import _exact, _unset
-from ._classes import Classes
+from paxos._errors import Malformed
+from paxos._logging import logger
+
+from . import _exact
 from ._commands import LAST_CALL, Command, Method, OwnCall, decode, refusal, split
 from ._declarations import Survey
-from ._defaults import MappingRestorer
-from ._difference import find_difference
-from ._errors import Malformed
-from ._logging import logger
-from ._messages import (
+from .conversion import _unset
+from .conversion._defaults import MappingRestorer
+from .conversion._difference import find_difference
+from .conversion._messages import (
     MISMATCH,
     RULES,
     Defaults,
@@ -40,6 +41,7 @@ from ._messages import (
     parse,
     under,
 )
+from .reflection._classes import Classes
 
 Arguments = dict[str, Any]
 

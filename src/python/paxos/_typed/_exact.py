@@ -10,10 +10,10 @@ from __future__ import annotations
 import io
 from typing import Any, TypedDict
 
-from . import _state
-from ._classes import Classes, field_names
-from ._kinds import Body
-from ._messages import Unwritten
+from .conversion._messages import Unwritten
+from .reflection._classes import Classes, field_names
+from .state import _state
+from .state._kinds import Body
 
 KEY = "$exact"
 MARK = f'"{KEY}":'.encode()

@@ -7,14 +7,17 @@ import inspect
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
-from . import _models, _native, _reads
+from paxos import _native
+from paxos._errors import Unsupported
+from paxos._logging import logger
+from paxos._machine import CHUNK, Adapter, Apply, StateMachine, overrides, refuse_deferred
+from paxos._status import Agreement, ReplicaStatus
+
+from . import _reads
 from ._commands import Command, Method, split
 from ._declarations import hides_fields
-from ._errors import Unsupported
-from ._logging import logger
-from ._machine import CHUNK, Adapter, Apply, StateMachine, overrides, refuse_deferred
-from ._messages import parse
-from ._status import Agreement, ReplicaStatus
+from .conversion._messages import parse
+from .reflection import _models
 
 if TYPE_CHECKING:
     from ._door import Judgement

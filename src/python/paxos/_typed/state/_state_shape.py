@@ -14,12 +14,13 @@ import typing
 from collections.abc import Collection
 from typing import Any, TypedDict
 
+from paxos._logging import logger
+
+from ..reflection._annotations import ANY, Form, Type
+from ..reflection._classes import Classes, fields_of, fixed_defaults, is_typed_dict, plain_fields_of, types_of
+from ..reflection._code import literal_defaults
+from ..reflection._models import is_model
 from . import _state
-from ._annotations import ANY, Form, Type
-from ._classes import Classes, fields_of, fixed_defaults, is_typed_dict, plain_fields_of, types_of
-from ._code import literal_defaults
-from ._logging import logger
-from ._models import is_model
 
 
 class Entry(TypedDict, total=False):

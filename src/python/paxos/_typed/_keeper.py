@@ -10,13 +10,15 @@ import json
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any, BinaryIO, TypeVar
 
-from . import _native, _state, _state_shape
+from paxos import _native
+from paxos._logging import logger
+
 from ._command_shape import find_other_defaults
 from ._door import Door
 from ._legacy import SeenArguments
-from ._logging import logger
-from ._messages import Rules
 from ._release import Release
+from .conversion._messages import Rules
+from .state import _state, _state_shape
 
 if TYPE_CHECKING:
     from ._service import Service

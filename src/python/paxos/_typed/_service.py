@@ -10,23 +10,24 @@ import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, TypeVar, cast
 
+from paxos._logging import logger
+from paxos._machine import StateMachine, is_deferred
+from paxos._timers import Timers
+
 from . import _reads
 from ._commands import Command, Method, Query, decode, refusal
 from ._declarations import find_gaps, hides_fields
 from ._door import Door
 from ._keeper import Keeper
-from ._logging import logger
-from ._machine import StateMachine, is_deferred
-from ._messages import MISMATCH, RECORDED_DEFAULTS, RULES, Rules, dump, under
 from ._release import Release
-from ._timers import Timers
-from ._untyped import plain_or_explanation
+from .conversion._messages import MISMATCH, RECORDED_DEFAULTS, RULES, Rules, dump, under
+from .conversion._untyped import plain_or_explanation
 
 if TYPE_CHECKING:
     from typing_extensions import Self
 
-    from ._replica import Replica
-    from ._values import Value
+    from paxos._replica import Replica
+    from paxos._values import Value
 
 F = TypeVar("F", bound=Callable[..., Any])
 

@@ -23,9 +23,9 @@ import uuid
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, NoReturn, TypeVar
 
-from . import _grammar, _models, _posts, _refusals, _unset
-from ._annotations import ANY, Form, Type
-from ._classes import (
+from ..reflection import _models
+from ..reflection._annotations import ANY, Form, Type
+from ..reflection._classes import (
     declarations,
     derived_fields,
     fields_of,
@@ -39,7 +39,8 @@ from ._classes import (
     required_fields,
     resolve_types,
 )
-from ._code import literal_defaults
+from ..reflection._code import literal_defaults
+from . import _grammar, _posts, _refusals, _unset
 from ._constraints import Check, Constraints
 from ._defaults import find_set_fields, mapping_fields
 from ._difference import find_difference

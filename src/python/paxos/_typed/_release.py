@@ -8,11 +8,11 @@ import sys
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
-from ._annotations import own_annotations, parse_type, type_hints
-from ._classes import cached_properties, find_classes
-from ._code import functions_in, helpers_of, method_annotations, uses_of
 from ._command_shape import describe_commands
-from ._state_shape import (
+from .reflection._annotations import own_annotations, parse_type, type_hints
+from .reflection._classes import cached_properties, find_classes
+from .reflection._code import functions_in, helpers_of, method_annotations, uses_of
+from .state._state_shape import (
     Description,
     Entry,
     describe_classes,

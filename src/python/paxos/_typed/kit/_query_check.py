@@ -9,11 +9,12 @@ from collections.abc import Callable, Iterable, Iterator
 from random import Random
 from typing import Any
 
-from . import _reads
-from ._adapter import ServiceAdapter
-from ._commands import Query
-from ._machine import Adapter
-from ._messages import MISMATCH, parse
+from paxos._machine import Adapter
+
+from .. import _reads
+from .._adapter import ServiceAdapter
+from .._commands import Query
+from ..conversion._messages import MISMATCH, parse
 from ._replay import observe
 
 _STRANGERS: tuple[object, ...] = ("unknown", 0, 1, True, None, [], {})

@@ -8,9 +8,10 @@ import typing
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from . import _models, _posts
-from ._annotations import parse_type, qualifier, without_metadata
-from ._classes import NO_DEFAULT
+from ..reflection import _models
+from ..reflection._annotations import parse_type, qualifier, without_metadata
+from ..reflection._classes import NO_DEFAULT
+from . import _posts
 
 _ENFORCED = ("pydantic", "annotated_types")
 _FOREIGN = ("msgspec", "beartype")

@@ -5,8 +5,8 @@ from __future__ import annotations
 import collections.abc
 import typing
 
-from . import _models
-from ._annotations import Form, Type, is_alias
+from ..reflection import _models
+from ..reflection._annotations import Form, Type, is_alias
 
 _LISTED = "a type from docs/reference/libraries.md"
 

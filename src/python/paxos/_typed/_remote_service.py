@@ -13,11 +13,7 @@ import uuid
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Any, NoReturn
 
-from . import _unset
-from ._annotations import ANY, Form, Type
-from ._classes import has_fields
-from ._commands import Command, Method, failed
-from ._errors import (
+from paxos._errors import (
     Error,
     IdReused,
     Malformed,
@@ -28,11 +24,16 @@ from ._errors import (
     Unsupported,
     rejected,
 )
-from ._messages import MISMATCH, Rules, convert_fields, dump, record_fields, under, with_tags
+from paxos._values import RequestId, to_bytes
+from paxos._waiting import deadline_after
+from paxos.remote import OutcomeUnknown, Refused, Remote, Unavailable, _Request, _to_bytes
+
+from ._commands import Command, Method, failed
 from ._service import Service
-from ._values import RequestId, to_bytes
-from ._waiting import deadline_after
-from .remote import OutcomeUnknown, Refused, Remote, Unavailable, _Request, _to_bytes
+from .conversion import _unset
+from .conversion._messages import MISMATCH, Rules, convert_fields, dump, record_fields, under, with_tags
+from .reflection._annotations import ANY, Form, Type
+from .reflection._classes import has_fields
 
 if TYPE_CHECKING:
     from typing_extensions import Self

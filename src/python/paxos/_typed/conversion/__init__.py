@@ -1,0 +1,1 @@
+"""Converts arguments, replies and events to JSON and back. Begin with `_messages`."""

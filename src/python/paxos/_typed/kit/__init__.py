@@ -1,0 +1,1 @@
+"""The checks that `paxos.testing` adds for a typed service."""

@@ -1,0 +1,1 @@
+"""Reads the annotations, the classes and the code of a program."""
