@@ -36,6 +36,7 @@ mod sealed;
 mod sentences;
 mod services;
 mod signals;
+mod spin;
 mod strangers;
 mod supervised;
 mod survivors;

@@ -31,6 +31,8 @@ const GROUP: usize = 256;
 pub struct Feed {
     /// That of the cluster in which the order goes on now, with its present members.
     config: Mutex<Config>,
+    /// How long this learner and the gateway's clients may spin.
+    pub spin: Duration,
     pub life: LifeCycle,
     pub recent: Mutex<RecentValues>,
     /// Changes with `recent`.
@@ -64,10 +66,11 @@ struct ContactWatch {
 }
 
 impl Feed {
-    pub fn new(config: Config, life: LifeCycle) -> Feed {
+    pub fn new(config: Config, spin: Duration, life: LifeCycle) -> Feed {
         life.set(Component::Learner, ServingPhase::Starting);
         Feed {
             config: Mutex::new(config),
+            spin,
             life,
             recent: Mutex::default(),
             changes: watch::Sender::new(()),
@@ -139,6 +142,7 @@ impl Feed {
             Some(node) => node.learner(config)?,
             None => open_learner(config, Some(HEAD))?,
         };
+        learner.set_spin(self.spin)?;
         let end = learner.begin_at_end(10 * TICK, &|| !self.must_stop.load(Ordering::Relaxed))?;
         *lock(&self.config) = learner.config();
         Ok((learner, end))

@@ -160,7 +160,8 @@ mod tests {
 
     #[test]
     fn nothing_follows_a_piece_that_the_reader_has_missed() {
-        let feed = Arc::new(Feed::new(Config::single_node(), LifeCycle::default()));
+        let feed =
+            Arc::new(Feed::new(Config::single_node(), std::time::Duration::ZERO, LifeCycle::default()));
         let ((sender, mut pieces), cursor) = (mpsc::channel(1), Cursor::new(None, 9, Format::Lines));
         let mut turn = HistoryTurn { feed, sender, cursor, chunk: b"taken".into(), has_stalled: false };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();

@@ -79,6 +79,7 @@ use std::path::PathBuf;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 use std::{fmt, io};
 use submit::Submitters;
 use tls::TlsIdentity;
@@ -92,6 +93,7 @@ use watching::WatchThread;
 pub struct Gateway {
     config: Option<Config>,
     node: Option<SharedNode>,
+    spin: Duration,
     service: Option<Service>,
     reporter: Option<Reporter>,
     tokens: Option<PathBuf>,
@@ -141,6 +143,12 @@ impl Gateway {
     #[doc(hidden)] // For `paxos node --http`.
     pub fn beside(self, node: SharedNode) -> Gateway {
         Gateway { node: Some(node), ..self }
+    }
+
+    /// Lets the clients and the learner behind `/v1/values` [spin](paxos_broadcast::Node::set_spin).
+    #[doc(hidden)] // For `--spin`, which has checked the time.
+    pub fn spin(self, spin: Duration) -> Gateway {
+        Gateway { spin, ..self }
     }
 
     /// Offers `/v1/commands` and `/v1/queries` for a replica.
@@ -211,7 +219,7 @@ impl Gateway {
             Some(config) if self.reporter.is_none() => WatchThread::shared(config)?.unzip(),
             _ => (None, None),
         };
-        let feed = self.config.map(|config| Arc::new(Feed::new(config, life.clone())));
+        let feed = self.config.map(|config| Arc::new(Feed::new(config, self.spin, life.clone())));
         let submitters = feed.clone().map(|feed| Arc::new(Submitters::new(feed, bodies.clone())));
         let places = ReaderPlaces::default();
         let readers = feed.clone().map(|feed| Arc::new(Readers { feed, places: places.clone() }));

@@ -73,6 +73,7 @@ impl Session {
             SessionPurpose::Fence(id) => Client::open_fence(&config, id),
         });
         let client = open.await.map_err(Problem::unavailable)??;
+        client.set_spin(feed.spin)?;
         loop {
             turn.take_if(|_| begun.elapsed() > JOIN_TURN);
             match client.begin_session(Duration::ZERO) {

@@ -12,6 +12,7 @@ use serde_json::Value;
 use std::fs;
 use std::path::PathBuf;
 use std::process::ExitCode;
+use std::time::Duration;
 use wire::Role;
 
 /// What may stand for the id of a process.
@@ -57,6 +58,25 @@ pub struct RoleArgs<Id: IdArg = u16> {
     pub conf: PathBuf,
     #[command(flatten)]
     pub records: RecordArgs,
+    #[command(flatten)]
+    spin: SpinArgs,
+}
+
+/// How a process waits.
+#[derive(Args, Debug)]
+pub struct SpinArgs {
+    /// While busy, poll for up to this long before sleeping, as in `300us`; 1us to 1ms
+    ///
+    /// That lowers the latency of durable values. It can take a whole core, and can slow down a cluster without disks.
+    #[arg(long, value_name = "DURATION", value_parser = conf::spin)]
+    spin: Option<Duration>,
+}
+
+impl SpinArgs {
+    /// Zero without the option.
+    pub fn time(&self) -> Duration {
+        self.spin.unwrap_or_default()
+    }
 }
 
 /// What a process records about itself.
@@ -126,6 +146,7 @@ pub fn run(
     command: impl FnMut(Nanos, &mut Reactor) -> NextTurn,
 ) -> Result<End, CommandError> {
     args.records.start_trace(reactor)?;
+    reactor.poller().set_spin(args.spin.time());
     let end = reactor.run(command);
     reactor.finish();
     args.records.write_stats(&reactor.stats(role).into(), reactor)?;

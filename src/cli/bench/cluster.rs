@@ -99,6 +99,9 @@ impl BenchCluster {
             command.arg("--trace").arg(directory.join(format!("{role}-{id}.pcapng")));
             command.args(["--trace-snap", &self.setting.trace_snap.to_string()]);
         }
+        if let Some(spin) = self.setting.spin {
+            command.args(["--spin", &paxos_engine::text::duration_text(spin)]);
+        }
         command.stdin(if role == Role::Client { Stdio::piped() } else { Stdio::null() });
         command.stdout(if role == Role::Learner { Stdio::piped() } else { Stdio::null() });
         let network = self.setting.lan.as_ref().map(|lan| lan.host(role, id));

@@ -49,6 +49,7 @@ fn about(setting: &Setting) -> Value {
         "loss_percent": setting.loss,
         "sealed": setting.is_sealed(),
         "encrypted": setting.encrypt,
+        "spin_us": setting.spin.unwrap_or_default().as_micros() as u64,
         "rate_values_per_s": setting.rate,
         "duration_s": seconds,
         "values_asked": values,

@@ -26,10 +26,10 @@ const LOOK: u64 = 1000;
 /// is in use already.
 pub fn run(setting: &Setting, time: Duration, pipes_first: bool) -> Result<Vec<Measure>, String> {
     let earlier = pipes_first.then(|| run::run(setting)).transpose()?;
-    let per_s = with_servers(setting, |config| throughput(config, setting.size, time))?;
+    let per_s = with_servers(setting, |config| throughput(config, setting, time))?;
     let pipes = earlier.map_or_else(|| run::run(setting), Ok)?;
     let calls = |is_nonblocking| {
-        with_servers(setting, |config| calls(config, Echo { is_nonblocking }, setting.size, time))
+        with_servers(setting, |config| calls(config, Echo { is_nonblocking }, setting, time))
     };
     let blocking = calls(false)?.quantile_us(0.5);
     let calls = calls(true)?;
@@ -63,12 +63,13 @@ pub(super) fn with_servers<T>(
 }
 
 /// Values per second from a client to a learner.
-fn throughput(config: &Config, size: usize, time: Duration) -> Result<f64, Error> {
+fn throughput(config: &Config, setting: &Setting, time: Duration) -> Result<f64, Error> {
     let client = Client::open(config, 1)?;
     let mut learner = Learner::open(config, 1, Position::START)?;
+    setting.spin.map_or(Ok(()), |spin| client.set_spin(spin).and(learner.set_spin(spin)))?;
     client.wait(client.submit(b"the first")?, PATIENCE)?;
     learner.receive(PATIENCE)?;
-    let begun = Instant::now();
+    let (size, begun) = (setting.size, Instant::now());
     thread::scope(|scope| {
         let submitting = scope.spawn(|| {
             let (value, mut count) = (vec![b'v'; size], 0_u64);
@@ -115,10 +116,11 @@ impl StateMachine for Echo {
 }
 
 /// Latency from the submission of a command to its reply, with one on the way.
-fn calls(config: &Config, machine: Echo, size: usize, time: Duration) -> Result<Latency, Error> {
+fn calls(config: &Config, machine: Echo, setting: &Setting, time: Duration) -> Result<Latency, Error> {
     let directory = tempfile::tempdir().map_err(|error| Error::Ended(error.to_string()))?;
     let replica = Replica::open(config, 2, directory.path(), machine)?;
-    let (mut latency, mut command) = (Latency::default(), vec![b'v'; size.max(8)]);
+    replica.set_spin(setting.spin.unwrap_or_default())?;
+    let (mut latency, mut command) = (Latency::default(), vec![b'v'; setting.size.max(8)]);
     replica.read(PATIENCE, |_| ())?; // until there is a leader
     let begun = Instant::now();
     for number in 0_u64.. {

@@ -52,6 +52,9 @@ pub struct Setting {
     /// Send a separate copy to each process, as in a network without multicast
     #[arg(long)]
     pub unicast: bool,
+    /// Let each role poll for up to this long before it sleeps, as with its own --spin
+    #[arg(long, value_name = "DURATION", value_parser = conf::spin)]
+    pub spin: Option<Duration>,
     /// Bytes of a value without its newline.
     #[arg(skip = 100_usize)]
     pub size: usize,
@@ -157,6 +160,9 @@ impl Setting {
         if (self.heartbeat, self.suspect) != (HEARTBEAT_DEFAULT, SUSPECT_DEFAULT) {
             let (heartbeat, suspect) = (duration_text(self.heartbeat), duration_text(self.suspect));
             shape += &format!(", heartbeat {heartbeat}, suspect {suspect}");
+        }
+        if let Some(spin) = self.spin {
+            shape += &format!(", spin {}", duration_text(spin));
         }
         shape
     }

@@ -64,7 +64,8 @@ pub fn run(setting: &Setting, bytes: usize, rate: u64) -> Result<Vec<Measure>, S
     let pauses = Arc::new(Pauses::default());
     let open = |config: &Config, id: u16, pages, pauses| {
         let machine = Pages { pages, applied: Instant::now(), pauses };
-        Replica::open(config, id, directory.path().join(id.to_string()), machine)
+        let replica = Replica::open(config, id, directory.path().join(id.to_string()), machine)?;
+        replica.set_spin(setting.spin.unwrap_or_default()).map(|()| replica)
     };
     let (count, size, suspect) = (bytes.div_ceil(PAGE).max(1), setting.size, setting.suspect);
     let measure = |config: &Config| {

@@ -2,6 +2,7 @@
 
 use super::error::CommandError;
 use super::load;
+use super::roles::SpinArgs;
 use crate::interrupt::{self, is_interrupted};
 use crate::watch::watcher::Watcher;
 use clap::Args;
@@ -30,6 +31,8 @@ pub struct GatewayArgs {
     http: SocketAddr,
     #[command(flatten)]
     guards: GuardArgs,
+    #[command(flatten)]
+    spin: SpinArgs,
 }
 
 /// Who may use the gateway.
@@ -75,7 +78,7 @@ pub fn run(args: &GatewayArgs) -> Result<ExitCode, CommandError> {
     if supervisor.is_some() {
         catch_hangups(&Arc::default())?; // A reload must not end a gateway that has nothing to reload.
     }
-    let mut gateway = WatchedGateway::start(conf, args.http, &args.guards, None)?;
+    let mut gateway = WatchedGateway::start(conf, args.http, &args.guards, args.spin.time(), None)?;
     supervisor.iter_mut().for_each(|supervisor| supervisor.ready(0));
     while !is_interrupted() {
         gateway.turn(None)?;
@@ -111,6 +114,7 @@ impl GuardArgs {
         node: u16,
         conf: &Conf,
         address: Option<SocketAddr>,
+        spin: Duration,
     ) -> Result<Option<NodeGateway>, CommandError> {
         let Some(address) = address else {
             let is_set = self.tokens.is_some()
@@ -122,7 +126,7 @@ impl GuardArgs {
             return if is_set { Err(CommandError::configuration(sentence.into())) } else { Ok(None) };
         };
         let shared = SharedNode::default();
-        let mut gateway = WatchedGateway::start(conf.clone(), address, self, Some(shared.clone()))?;
+        let mut gateway = WatchedGateway::start(conf.clone(), address, self, spin, Some(shared.clone()))?;
         let must_stop = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&must_stop);
         let thread = thread::Builder::new().name("paxos reports".into()).spawn(move || {
@@ -142,6 +146,7 @@ impl WatchedGateway {
         conf: Conf,
         address: SocketAddr,
         guards: &GuardArgs,
+        spin: Duration,
         node: Option<SharedNode>,
     ) -> Result<WatchedGateway, CommandError> {
         // The usual soft limit of 1,024 descriptors leaves room for few readers. The gateway adapts if this fails.
@@ -155,7 +160,7 @@ impl WatchedGateway {
             catch_hangups(&must_reload)?;
         }
         let (mut gateway, requests) =
-            Gateway::new().values(&Config::of(conf.clone())).reports().map_err(explain)?;
+            Gateway::new().values(&Config::of(conf.clone())).spin(spin).reports().map_err(explain)?;
         gateway = node.into_iter().fold(gateway, Gateway::beside);
         gateway = guards.allow_host.iter().fold(gateway, Gateway::allow_host);
         gateway = guards.allow_origin.iter().fold(gateway, Gateway::allow_origin);

@@ -4,7 +4,7 @@ use super::acceptor::{check_acceptor, check_home, option_directory, warn_of_shor
 use super::error::CommandError;
 use super::gateway::{GuardArgs, parse_address};
 use super::node_name::{demand_id, load_node, refuse_usage};
-use super::roles::{self, RecordArgs};
+use super::roles::{self, RecordArgs, SpinArgs};
 use clap::Args;
 use paxos_engine::conf::{Conf, DATA_DEFAULT, data_directory, description};
 use paxos_engine::disk::volume::DataVolume;
@@ -48,6 +48,8 @@ pub struct NodeArgs {
     key: Option<PathBuf>,
     #[command(flatten)]
     records: RecordArgs,
+    #[command(flatten)]
+    spin: SpinArgs,
     /// Directory for this node's log; overrides `data` in the configuration
     ///
     /// `%i` stands for the id, `none` for no log. Without this option and without a `data` line, the
@@ -85,9 +87,10 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     is_waiting.store(false, Ordering::SeqCst); // the reactor catches the signals now
     let start = node.recover(&conf, Box::new(data))?;
     warn_of_shortages(&start.conf, start.directory());
-    let gateway = args.guards.start_beside(id, &start.conf, args.http)?;
+    let gateway = args.guards.start_beside(id, &start.conf, args.http, args.spin.time())?;
     node.start_members(start)?;
     args.records.start_trace(&mut node)?;
+    node.poller().set_spin(args.spin.time());
     let end;
     match &gateway {
         Some(gateway) => (node, end) = gateway.run(node)?,
