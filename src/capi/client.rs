@@ -1,7 +1,7 @@
 //! The client.
 
 use crate::outcome::{Fault, guard};
-use crate::{arg, boxed, bytes, free, load, out, patience};
+use crate::{arg, boxed, bytes, free, load, out, patience, spin_time};
 use paxos::{Client, Error, Ticket};
 use std::ffi::{c_char, c_int, c_void};
 
@@ -99,6 +99,16 @@ pub unsafe extern "C" fn paxos_resume_after(
             client.resume_after(patience(timeout_ms)).map_err(|error| Fault::of(error, client.failure()))?,
         );
         Ok(())
+    })
+}
+
+/// Like `paxos_node_set_spin`, for a client. That of a node sets it for the whole node.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_client_set_spin(client: *const paxos_client, spin_us: u32) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let client = unsafe { &arg(client, "client")?.0 };
+        client.set_spin(spin_time(spin_us)).map_err(|error| Fault::of(error, client.failure()))
     })
 }
 

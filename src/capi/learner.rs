@@ -1,7 +1,7 @@
 //! The learner.
 
 use crate::outcome::{Fault, guard};
-use crate::{arg, boxed, bytes, free, load, out, patience, paxos_position, paxos_value};
+use crate::{arg, boxed, bytes, free, load, out, patience, paxos_position, paxos_value, spin_time};
 use paxos::{Learner, LearnerOptions, Position, Value};
 use std::ffi::{c_char, c_int};
 use std::os::fd::{AsFd, AsRawFd};
@@ -113,6 +113,16 @@ pub unsafe extern "C" fn paxos_learner_fd(learner: *const paxos_learner) -> c_in
     // SAFETY: as the caller promises.
     guard(|| unsafe { arg(learner, "learner") }.map(|learner| descriptor = learner.0.as_fd().as_raw_fd()));
     descriptor
+}
+
+/// Like `paxos_node_set_spin`, for the waits of `paxos_receive`. The learner of a node sets it for the node.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_learner_set_spin(learner: *const paxos_learner, spin_us: u32) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let learner = unsafe { &arg(learner, "learner")?.0 };
+        learner.set_spin(spin_time(spin_us)).map_err(|error| Fault::of(error, learner.failure()))
+    })
 }
 
 /// Reads the key file again. After an error the old keys stay in use.

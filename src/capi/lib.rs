@@ -117,6 +117,10 @@ fn patience(timeout_ms: i64) -> Duration {
     u64::try_from(timeout_ms).map_or(Duration::MAX, Duration::from_millis)
 }
 
+fn spin_time(spin_us: u32) -> Duration {
+    Duration::from_micros(spin_us.into())
+}
+
 /// Gives the result to C, which has to give it back. Null after an error.
 fn boxed<T>(open: impl FnOnce() -> Result<T, Fault>) -> *mut T {
     let mut handle = std::ptr::null_mut();

@@ -5,7 +5,7 @@ use crate::learner::{paxos_learner, start_after};
 use crate::machine::{Machine, paxos_service};
 use crate::outcome::{Fault, guard};
 use crate::replica::paxos_replica;
-use crate::{arg, boxed, free, load, path, paxos_position, text};
+use crate::{arg, boxed, free, load, path, paxos_position, spin_time, text};
 use paxos::{Config, Node};
 use std::ffi::{c_char, c_int};
 
@@ -105,6 +105,18 @@ pub unsafe extern "C" fn paxos_node_reload_keys(node: *const paxos_node) -> c_in
         // SAFETY: as the caller promises.
         let node = unsafe { &arg(node, "node")?.0 };
         node.reload_keys().map_err(|error| Fault::of(error, node.failure()))
+    })
+}
+
+/// Lets the busy node poll for up to so many microseconds before it sleeps, for all its roles. That speeds up
+/// durable calls, but can take a whole core, and can slow volatile calls down. Try 300. The default is 0, which
+/// turns it off. More than 1000 returns `PAXOS_CONFIGURATION`, and changes nothing.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_node_set_spin(node: *const paxos_node, spin_us: u32) -> c_int {
+    guard(|| {
+        // SAFETY: as the caller promises.
+        let node = unsafe { &arg(node, "node")?.0 };
+        node.set_spin(spin_time(spin_us)).map_err(|error| Fault::of(error, node.failure()))
     })
 }
 

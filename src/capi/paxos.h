@@ -447,6 +447,9 @@ int paxos_wait(const struct paxos_client *client, uint64_t ticket, int64_t timeo
 // It fails for a client with an automatic id, because others may have used that id.
 int paxos_resume_after(const struct paxos_client *client, int64_t timeout_ms, uint64_t *values);
 
+// Like `paxos_node_set_spin`, for a client. That of a node sets it for the whole node.
+int paxos_client_set_spin(const struct paxos_client *client, uint32_t spin_us);
+
 // Reads the key file again. After an error the old keys stay in use.
 int paxos_client_reload_keys(const struct paxos_client *client);
 
@@ -481,6 +484,10 @@ int paxos_unwrap(struct paxos_value *value);
 // A descriptor for poll(2) and its like, or -1 after an error. When it is readable, and every 100 ms at the
 // latest, call `paxos_receive` with the timeout 0 until nothing comes.
 int paxos_learner_fd(const struct paxos_learner *learner);
+
+// Like `paxos_node_set_spin`, for the waits of `paxos_receive`. The learner of a node sets it for the node.
+int paxos_learner_set_spin(const struct paxos_learner *learner,
+                           uint32_t spin_us);
 
 // Reads the key file again. After an error the old keys stay in use.
 int paxos_learner_reload_keys(struct paxos_learner *learner);
@@ -574,6 +581,12 @@ int paxos_node_status(const struct paxos_node *node,
 // Reads the key file again, for all roles of the node. After an error the old keys stay in use.
 int paxos_node_reload_keys(const struct paxos_node *node);
 
+// Lets the busy node poll for up to so many microseconds before it sleeps, for all its roles. That speeds up
+// durable calls, but can take a whole core, and can slow volatile calls down. Try 300. The default is 0, which
+// turns it off. More than 1000 returns `PAXOS_CONFIGURATION`, and changes nothing.
+int paxos_node_set_spin(const struct paxos_node *node,
+                        uint32_t spin_us);
+
 // Hands the lead over, ends all roles, and frees the node. Its handles then fail, and must still be closed.
 // Close a replica first, so that the cluster hears of its last snapshot. Null is ignored.
 void paxos_node_close(struct paxos_node *node);
@@ -633,6 +646,9 @@ int paxos_replica_upgrade(const struct paxos_replica *replica,
 
 // Stores the request id for a key of any bytes, such as the text of a UUID.
 int paxos_request_id_from_key(const void *key, size_t length, struct paxos_request_id *id);
+
+// Like `paxos_node_set_spin`, for a replica. That of a node sets it for the whole node.
+int paxos_replica_set_spin(const struct paxos_replica *replica, uint32_t spin_us);
 
 // Reads the key file again. After an error the old keys stay in use.
 int paxos_replica_reload_keys(const struct paxos_replica *replica);

@@ -3,7 +3,7 @@
 use crate::calls::paxos_request_id;
 use crate::machine::{Machine, paxos_machine, paxos_service};
 use crate::outcome::{Fault, PAXOS_KIND_STATE_MACHINE, guard};
-use crate::{arg, boxed, bytes, free, load, out, path, patience, paxos_position};
+use crate::{arg, boxed, bytes, free, load, out, path, patience, paxos_position, spin_time};
 use paxos::{Agreement, Error, Failure, Position, Replica, RequestId};
 use std::ffi::{c_char, c_int, c_void};
 use std::panic::{self, AssertUnwindSafe};
@@ -193,6 +193,13 @@ pub unsafe extern "C" fn paxos_request_id_from_key(
         id.write(paxos_request_id { client, sequence });
         Ok(())
     })
+}
+
+/// Like `paxos_node_set_spin`, for a replica. That of a node sets it for the whole node.
+#[unsafe(no_mangle)]
+pub unsafe extern "C" fn paxos_replica_set_spin(replica: *const paxos_replica, spin_us: u32) -> c_int {
+    // SAFETY: as the caller promises.
+    unsafe { with(replica, |replica| replica.set_spin(spin_time(spin_us))) }
 }
 
 /// Reads the key file again. After an error the old keys stay in use.

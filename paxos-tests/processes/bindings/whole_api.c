@@ -24,7 +24,7 @@ static const char CONF[] = "acceptors unicast 1=127.0.0.1:7200\nproposers unicas
                            "clients unicast\nlearners unicast\nheartbeat 20ms\nsuspect 500ms\ndata none\n";
 
 typedef struct { uint64_t count, fired; int64_t now, remaining; int refused; } state;
-static atomic_int messages, views, digests;
+static atomic_int messages, views, digests, spins;
 
 /* A process that a callback starts inherits its mask, and must not ignore SIGTERM. */
 static void has_the_mask_of_the_program(void) {
@@ -36,6 +36,7 @@ static void note(void *context, int level, const char *message) {
     has_the_mask_of_the_program();
     assert(context == &messages && level >= PAXOS_LOG_ERROR && level <= PAXOS_LOG_INFO && strlen(message) > 0);
     messages++;
+    spins += strstr(message, "spins for up to 250us") != NULL;
 }
 
 static int apply(void *context, const paxos_value *command, paxos_buffer *reply) {
@@ -363,6 +364,31 @@ static void a_new_node_joins(void) {
     paxos_members_close(members), paxos_node_close(second), paxos_node_close(first);
 }
 
+static void busy_handles_spin(void) {
+    FILE *file = fopen("spin.conf", "w");
+    assert(file && fputs(CONF, file) >= 0 && !fclose(file));
+    state s;
+    paxos_service service = service_of(&s);
+    paxos_node *node = paxos_node_open("spin.conf", 1, "spin");
+    paxos_client *client = paxos_client_open("spin.conf", 2);
+    paxos_learner *learner = paxos_learner_open("spin.conf", 2, NULL);
+    assert(paxos_node_set_spin(node, 1001) == PAXOS_CONFIGURATION && strstr(paxos_error(), "up to 1ms"));
+    OK(paxos_node_set_spin(node, 250));
+    OK(paxos_client_set_spin(client, 250));
+    OK(paxos_learner_set_spin(learner, 250));
+    for (time_t begun = time(NULL); spins < 3;) {
+        paxos_value value;
+        OK(paxos_submit(client, "x", 1, NULL));
+        OK(paxos_receive(learner, LONG, &value));
+        assert(time(NULL) < begun + LONG / 1000);
+    }
+    paxos_learner_close(learner), paxos_client_close(client);
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    assert(paxos_replica_set_spin(replica, 1001) == PAXOS_CONFIGURATION);
+    OK(paxos_replica_set_spin(replica, 0));
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
 int main(void) {
     paxos_set_logger(PAXOS_LOG_INFO, note, &messages);
     paxos_node *node = paxos_node_open_text(CONF, 1, "node");
@@ -376,6 +402,7 @@ int main(void) {
     replies_wait_for_the_end_of_their_batch();
     a_signal_that_is_blocked_after_opening_waits_under_load();
     a_new_node_joins();
+    busy_handles_spin();
     paxos_set_logger(0, NULL, NULL);
     assert(messages > 0);
     return puts("whole_api.c: ok"), 0;

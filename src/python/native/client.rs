@@ -1,6 +1,6 @@
 //! The client. No method blocks, apart from opening and closing.
 
-use crate::config::Config;
+use crate::config::{Config, spin_time};
 use crate::fault::Fault;
 use crate::pending::Pending;
 use crate::process::Local;
@@ -74,6 +74,11 @@ impl Client {
         let mut state = lock(self.0.get()?);
         state.is_sealed = true;
         Ok(state.last_ticket)
+    }
+
+    fn set_spin(&self, seconds: f64) -> Result<(), Fault> {
+        let time = spin_time(seconds)?;
+        lock(self.0.get()?).attempt(|client| client.set_spin(time)).map(drop)
     }
 
     fn reload_keys(&self) -> Result<(), Fault> {

@@ -3,6 +3,7 @@
 use crate::fault::Fault;
 use pyo3::prelude::*;
 use std::path::PathBuf;
+use std::time::Duration;
 
 #[pyclass(frozen, module = "paxos._native")]
 pub struct Config(pub paxos::Config);
@@ -35,4 +36,12 @@ impl Config {
     fn text(&self) -> String {
         self.0.to_string()
     }
+}
+
+/// The argument of `set_spin`.
+pub fn spin_time(seconds: f64) -> Result<Duration, Fault> {
+    Duration::try_from_secs_f64(seconds).map_err(|_| {
+        paxos::Error::Configuration(format!("{seconds:?} is no time for a spin; choose 0 to 0.001 seconds"))
+            .into()
+    })
 }

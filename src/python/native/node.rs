@@ -1,7 +1,7 @@
 //! The node.
 
 use crate::client::Client;
-use crate::config::Config;
+use crate::config::{Config, spin_time};
 use crate::fault::Fault;
 use crate::gate;
 use crate::learner::{Learner, start_after};
@@ -67,6 +67,11 @@ impl Node {
     fn end(&self) -> Result<Pending, Fault> {
         let node = Arc::clone(self.0.get()?);
         Ok(Pending::of(async move { Err(node.wait_failure_async().await.into()) }))
+    }
+
+    fn set_spin(&self, seconds: f64) -> Result<(), Fault> {
+        let node = self.0.get()?;
+        node.set_spin(spin_time(seconds)?).map_err(|error| Fault::of(error, || node.failure()))
     }
 
     fn reload_keys(&self, py: Python<'_>) -> Result<(), Fault> {

@@ -2,7 +2,7 @@
 
 mod many;
 
-use crate::config::Config;
+use crate::config::{Config, spin_time};
 use crate::fault::Fault;
 use crate::gate;
 use crate::machine::Machine;
@@ -160,6 +160,11 @@ impl Replica {
         let upgrade =
             move || replica.upgrade(version, timeout).map_err(|error| Fault::of(error, || replica.failure()));
         Ok(Pending::in_thread("upgrade", upgrade))
+    }
+
+    fn set_spin(&self, seconds: f64) -> Result<(), Fault> {
+        let replica = self.replica.get()?;
+        replica.set_spin(spin_time(seconds)?).map_err(|error| Fault::of(error, || replica.failure()))
     }
 
     fn reload_keys(&self, py: Python<'_>) -> Result<(), Fault> {

@@ -55,6 +55,10 @@ class Client(_lifetime.Handle):
             await asyncio.sleep(next(pause))
         return ticket
 
+    def set_spin(self, seconds: float) -> None:
+        """Like Node.set_spin(). The client of a node sets it for the whole node."""
+        self._inner.set_spin(seconds)
+
     def wait(self, ticket: int, timeout: float | None = None) -> None:
         """Waits until a value is decided, and so are all before it."""
         pending = self._inner.decided(ticket)

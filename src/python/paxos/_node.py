@@ -91,6 +91,14 @@ class Node(_lifetime.Handle):
         learner._node = self
         return learner
 
+    def set_spin(self, seconds: float) -> None:
+        """Lets the busy node poll for up to this long before it sleeps, for all its roles.
+
+        That speeds up durable calls, but can take a whole core, and can slow volatile calls down. Try 300e-6.
+        The default is 0, which turns it off. More than 0.001 raises WrongConfiguration, and changes nothing.
+        """
+        self._inner.set_spin(seconds)
+
     def is_leader(self) -> bool:
         """Whether this node leads at the moment. Every node takes calls, but the leader's are quickest."""
         return self._inner.is_leader()
