@@ -331,7 +331,7 @@ impl Proposer {
         }
         if self.stage() == Stage::Leading {
             self.become_fit(out);
-            self.leader.sender.rto.progress();
+            self.leader.sender.end_back_off();
         }
     }
 
@@ -563,7 +563,7 @@ impl Process for Proposer {
 
     /// The votes that this asks for show what is lost, without a timeout.
     fn relay_bypassed(&mut self, now: Nanos, out: &mut Outbox) {
-        let is_stalled = now >= self.fitness.progress + 2 * self.leader.sender.rto.round_trip();
+        let is_stalled = now >= self.fitness.progress + 2 * self.leader.sender.round_trip();
         if self.stage() == Stage::Leading && self.frontier() < self.leader.sent_until && is_stalled {
             self.watermark(To::Group(Role::Acceptor), flags::ASK, out);
         }
@@ -675,7 +675,7 @@ impl Process for Proposer {
         if leads {
             let in_flight = self.leader.sent_until.saturating_sub(self.frontier());
             status.in_flight = u32::try_from(in_flight).unwrap_or(u32::MAX).into();
-            status.set_path_rate(self.leader.sender.path.rate());
+            status.set_path_rate(self.leader.sender.path().rate());
             status.credit = u32::try_from(self.leader.flow.open()).unwrap_or(u32::MAX).into();
         }
     }

@@ -5,6 +5,7 @@ use super::super::outbox::Outbox;
 use super::{AcceptorsHeard, Client, FIRST_CREDIT, Nanos};
 use crate::limits::{FIRST_WINDOW, MS};
 use crate::protocol::transport::flow::cost;
+use crate::protocol::transport::sending::{Answer, Confirmation, Progress};
 use core::net::SocketAddr;
 use wire::{AckRecord, Body, Packet, Retention, SessionStatus, flags};
 use zerocopy::FromZeros;
@@ -65,11 +66,13 @@ impl Client {
             self.ack.credit = (FIRST_CREDIT as u32 * cost(self.setup.layout.packet) as u32).into();
             self.ack.received_until = self.decided_until.into();
             self.sent_until = self.decided_until;
-            self.sender.rto.progress();
-            self.sender.path.restart(FIRST_WINDOW);
+            self.sender.end_back_off();
+            self.sender.change_path(FIRST_WINDOW);
             self.ack_sequence = (packet.sender.incarnation, 0);
             self.direct_failures = 0;
-            self.timer_set &= self.knows_latest; // it can be asked at once
+            if !self.knows_latest {
+                self.sender.reset_timer(); // It can be asked at once.
+            }
         }
         self.attendance.hears_leader(now, packet.sender);
         (self.direct, self.is_overdue) = (Some(from), false);
@@ -82,7 +85,8 @@ impl Client {
             if !self.takes_id(now, from, record.incarnation.get(), out) {
                 return;
             }
-            (self.knows_latest, self.timer_set) = (true, false);
+            self.knows_latest = true;
+            self.sender.reset_timer();
             if record.incarnation.get() > self.session {
                 match above(record.incarnation.get(), self.session) {
                     Some(session) => self.session = session,
@@ -117,22 +121,22 @@ impl Client {
             }
             self.sent_until = self.sent_until.min(received); // it forgot us: begin where it stands
         }
-        if received > self.ack.received_until.get() || decided > self.decided_until {
-            self.progressed = true;
-            self.sender.rto.answered(now, record.heard_until());
-        }
-        // Only an entry that came later than all before it measures a round trip. An entry below waited for others.
-        if let Some(last) = record.top().checked_sub(1)
-            && record.top() > self.ack.top()
-            && (self.decided_until..self.sent_until).contains(&last)
-        {
-            self.sender.measure(now, last);
-        }
-        let hole = self.ack.received_until.get();
-        if hole < received && hole < self.ack.top() && self.sender.sending(hole).times > 1 {
-            self.sender.hole_closed(now, hole, record.heard_until());
-        }
-        self.sender.path.confirm(now, record.heard_until(), false);
+        let (hole, top) = (self.ack.received_until.get(), self.ack.top());
+        let is_new = |last: &u64| *last >= top && (self.decided_until..self.sent_until).contains(last);
+        let has_closed = hole < received && hole < top && self.sender.sending(hole).times > 1;
+        let answer = Answer {
+            heard_until: record.heard_until(),
+            newest: record.top().checked_sub(1).filter(is_new),
+            closed_hole: has_closed.then_some(hole),
+            arrivals: None,
+            progress: if received > hole || decided > self.decided_until {
+                Progress::Whole
+            } else {
+                Progress::None
+            },
+        };
+        self.sender.on_answer(now, answer);
+        self.sender.on_confirmation(now, Confirmation::until(record.heard_until()));
         if record.heard_until() > self.detoured_until {
             self.direct_failures = 0;
         }

@@ -35,9 +35,10 @@ impl Client {
         self.identity.yields_id = true;
         self.attendance = Attendance::new(&setup, self.attendance.traits);
         self.session = setup.me.incarnation | AUTO_MARK;
-        (self.knows_latest, self.timer_set, self.leader, self.log_id) = (false, false, None, 0);
+        (self.knows_latest, self.leader, self.log_id) = (false, None, 0);
+        self.sender.reset_timer();
         self.first_answer = None;
-        self.sender.rto.progress();
+        self.sender.end_back_off();
         self.setup = setup;
     }
 

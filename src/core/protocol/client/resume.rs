@@ -80,8 +80,8 @@ impl Client {
     pub(super) fn ask_for_digest(&mut self, now: Nanos, out: &mut Outbox) {
         if self.resumption.is_asking && self.former().is_some() && now >= self.resumption.ask_at {
             out.send(To::Group(Role::Proposer), &Submit::new(self.session, 0), &[]);
-            self.resumption.ask_at = now + self.sender.rto.timeout();
-            self.sender.rto.expired();
+            self.resumption.ask_at = now + self.sender.timeout();
+            self.sender.back_off();
             out.arm(QUESTION, self.resumption.ask_at);
         }
     }
@@ -92,7 +92,7 @@ impl Client {
         let is_current = self.former().is_some_and(|former| note.takes_digests == 0 || note.values == former);
         if self.resumption.is_asking && is_current {
             self.resumption.answer = Some(note);
-            self.sender.rto.progress();
+            self.sender.end_back_off();
         }
     }
 

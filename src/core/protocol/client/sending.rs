@@ -1,10 +1,10 @@
 //! How a client sends its entries: for the first time, and again.
 
 use super::super::outbox::{Outbox, To};
-use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos, PACE};
+use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
 use crate::protocol::transport::flow::cost;
-use crate::protocol::transport::sending::Probes;
 use crate::protocol::transport::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
+use crate::protocol::transport::sending::{ItemFate, Probes, Timeout, TimeoutCause};
 use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
@@ -23,14 +23,14 @@ impl Client {
             .sum()
     }
 
-    /// Tells the controller how much the leader still lacks, although it should have arrived by now.
+    /// Tells the sender how much the leader still lacks, although it should have arrived by now.
     #[cold]
     pub(super) fn review_path(&mut self, now: Nanos) {
         let overdue = (self.decided_until..self.sent_until)
             .filter(|number| !self.ack.has(*number) && self.sender.is_overdue(now, *number))
             .map(|number| FRONT + self.slots[self.slot(number)].length)
             .sum();
-        self.sender.path.review(now, overdue);
+        self.sender.on_review(now, overdue);
     }
 
     /// Sends an entry straight to the leader, unless that path is in doubt.
@@ -38,7 +38,7 @@ impl Client {
         // Behind a policer the timeouts were no sign of a blocked path, and a detour would add copies.
         let is_blocked = self.direct_failures >= DIRECT_FAILURES
             && now < self.detour_ends
-            && !self.sender.path.is_policed();
+            && !self.sender.path().is_policed();
         let to = match self.direct {
             Some(leader) if !self.is_overdue && !is_blocked => To::Peer(leader),
             _ => {
@@ -53,7 +53,7 @@ impl Client {
     fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
         let slot = &self.slots[self.slot(number)];
         let length = (!out.host().is_loopback && !out.is_sibling(to)).then_some(FRONT + slot.length);
-        let again = self.sender.sent(now, number, out.sequence(), length);
+        let again = self.sender.on_sent(now, number, out.sequence(), length);
         out.count_repeats(u64::from(again));
         let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
         let (place, end) = (slot.place as usize, FRONT + slot.length);
@@ -78,7 +78,7 @@ impl Client {
         };
         let mut in_flight = self.in_flight();
         if in_flight == 0 {
-            self.sender.path.forget_flight();
+            self.sender.on_drained();
         }
         // An ack can tell of no entries beyond that.
         let reach = self.ack.received_until.get().max(self.decided_until) + BEYOND_BITS as u64;
@@ -86,7 +86,7 @@ impl Client {
             let price = cost(self.slots[self.slot(self.sent_until)].length + HEADER_LEN);
             if in_flight > 0 && in_flight + price > credit
                 || self.is_paused()
-                || !self.sender.path.is_clear(now, PACE, out)
+                || !self.sender.is_clear(now, out)
             {
                 return;
             }
@@ -98,47 +98,45 @@ impl Client {
 
     /// Nothing has got through for a whole timeout, so the client repeats its oldest entries.
     pub(super) fn probe(&mut self, now: Nanos, out: &mut Outbox) {
-        self.sender.rto.probes(now, out.sequence());
-        let waiting = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
-        let mut probe: Probes = waiting.take(PROBE_PACKETS).collect();
+        let lacking = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
+        let mut items: Probes = lacking.take(PROBE_PACKETS).collect();
         // If the leader has everything, its disks are slow or it is gone. The path is fine.
-        let may_be_lost = !probe.is_empty();
-        if probe.is_empty() && self.sent_until > self.decided_until {
+        let may_be_lost = !items.is_empty();
+        if items.is_empty() && self.sent_until > self.decided_until {
             // Everything has come, but the client does not hear that it is decided. It asks
             // by sending the first entry again.
-            let _ = probe.push(self.decided_until);
+            let _ = items.push(self.decided_until);
         }
         let was_answered = !core::mem::replace(&mut self.is_overdue, true);
-        let (Some(&first), leader) = (probe.first(), self.direct.map(To::Peer)) else { return };
-        if may_be_lost {
-            self.sender.lost(now, first);
-        }
+        let (Some(&first), leader) = (items.first(), self.direct.map(To::Peer)) else { return };
+        let times = self.sender.sending(first).times;
         // A leader in this node loses nothing, and answers at once unless it has stepped down.
-        let asks_sibling = was_answered && self.sender.sending(first).times < SIBLING_SENDS;
-        if let Some(sibling) = leader.filter(|leader| asks_sibling && out.is_sibling(*leader)) {
-            let probe = probe.iter().cycle().take(self.sender.path.probes(0));
-            return probe.for_each(|number| self.send_to(now, *number, sibling, out));
-        }
-        let on_link = probe.iter().filter(|_| !out.host().is_loopback);
-        let length = on_link.map(|number| FRONT + self.slots[self.slot(*number)].length).max().unwrap_or(0);
-        // Several packets only help against loss. While the cluster stalls, all its clients ask at once.
-        let has_asked = was_answered && self.sender.sending(first).times > 1;
-        let is_stalled = !may_be_lost && (has_asked || self.sender.rto.is_backed_off());
-        let count = if is_stalled { 1 } else { self.sender.path.probes(length) };
-        for number in self.sender.probes(&probe, count, length * out.host().proposer_copies) {
-            self.send(now, number, out);
-        }
-        self.direct_failures += u32::from(leader.is_some() && was_answered && may_be_lost);
+        let sibling =
+            leader.filter(|leader| was_answered && times < SIBLING_SENDS && out.is_sibling(*leader));
+        self.direct_failures +=
+            u32::from(sibling.is_none() && leader.is_some() && was_answered && may_be_lost);
         // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
         // answer to one last direct packet tells them apart.
-        if let Some(leader) = leader.filter(|_| self.direct_failures >= DIRECT_FAILURES) {
-            self.detour_ends = now + DETOUR_TIME;
-            self.sender.rto.count_probe(length);
-            self.send_to(now, first, leader, out);
+        let tested = leader.filter(|_| sibling.is_none() && self.direct_failures >= DIRECT_FAILURES);
+        let cause = match (may_be_lost, sibling) {
+            (true, _) => TimeoutCause::Loss,
+            (false, Some(_)) => TimeoutCause::Unknown { stalled_since: None },
+            (false, None) => TimeoutCause::Delay { has_asked: was_answered && times > 1 },
+        };
+        let on_link = items.iter().filter(|_| sibling.is_none() && !out.host().is_loopback);
+        let length = on_link.map(|number| FRONT + self.slots[self.slot(*number)].length).max().unwrap_or(0);
+        let (copies, tests_route) = (out.host().proposer_copies, tested.is_some());
+        for number in
+            self.sender.choose_probes(now, Timeout { items: &items, cause, length, copies, tests_route })
+        {
+            match sibling {
+                Some(sibling) => self.send_to(now, number, sibling, out),
+                None => self.send(now, number, out),
+            }
         }
-        // The arrival of a later entry ends the back-off, but not the stall.
-        if is_stalled && self.sender.sending(first).times >= RESEND_LIMIT {
-            self.sender.rto.limit_probe_rate();
+        if let Some(leader) = tested {
+            self.detour_ends = now + DETOUR_TIME;
+            self.send_to(now, first, leader, out);
         }
     }
 
@@ -147,18 +145,18 @@ impl Client {
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
         let first = self.decided_until.max(self.ack.received_until.get());
         for number in first..self.sent_until {
-            let sending = self.sender.sending(number);
-            let lost = self.sender.is_lost(now, &sending, self.ack.heard_until(), PACE, out);
-            if !lost && sending.times == 1 {
-                break; // all that comes after it was sent later
-            }
+            let sending = match self.sender.judge(now, number, self.ack.heard_until(), out) {
+                ItemFate::Lost(sending) => sending,
+                ItemFate::InFlight => break,
+                ItemFate::Repeated => continue,
+            };
             let doublings = sending.times.saturating_sub(PROMPT_SENDS).min(10);
-            let waited = now.saturating_sub(sending.at) > self.sender.rto.round_trip() << doublings;
+            let waited = now.saturating_sub(sending.at) > self.sender.round_trip() << doublings;
             // A policer explains the many sendings, and its pace already bounds the next ones.
-            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.path.is_policed();
-            if lost && !self.ack.has(number) && is_due {
-                self.sender.lost(now, number);
-                if !self.sender.path.is_clear(now, PACE, out) {
+            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.path().is_policed();
+            if !self.ack.has(number) && is_due {
+                self.sender.on_loss(now, number);
+                if !self.sender.is_clear(now, out) {
                     return;
                 }
                 self.send(now, number, out);

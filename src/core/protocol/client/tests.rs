@@ -429,7 +429,7 @@ fn a_mark_is_an_entry_that_has_not_left_yet() {
     }
     bench.role.sent_until = bench.role.closed_until;
     for number in 0..bench.role.closed_until {
-        bench.role.sender.sent(0, number, number, None);
+        bench.role.sender.on_sent(0, number, number, None);
     }
     assert_eq!(bench.role.mark(), None);
 }

@@ -88,7 +88,7 @@ impl Proposer {
             CampaignCause::Silent | CampaignCause::Exited | CampaignCause::Restarted => self.end_hold(),
             _ => {}
         }
-        self.leader.sender.rto.set_path(out.host().round_trips.quorum);
+        self.leader.sender.set_least_delay(out.host().round_trips.quorum);
         self.leader.announced = false;
         self.fitness.progress = now;
         self.candidate.asks = 0;
@@ -110,7 +110,7 @@ impl Proposer {
         (self.candidate.fetched_until, self.candidate.awaited) = (0, 0);
         self.candidate.progress = now;
         self.ask_promises(out);
-        out.arm(RETRANSMIT, now + self.leader.sender.rto.timeout());
+        out.arm(RETRANSMIT, now + self.leader.sender.timeout());
     }
 
     fn ask_promises(&mut self, out: &mut Outbox) {
@@ -139,7 +139,7 @@ impl Proposer {
 
     /// The retransmission timer fired in phase 1.
     pub(super) fn ask_promises_again(&mut self, now: Nanos, out: &mut Outbox) {
-        self.leader.sender.rto.expired();
+        self.leader.sender.back_off();
         let has_quorum = self.proposals.has_quorum();
         let learns = has_quorum || self.proposals.should_learn();
         if learns && self.candidate.is_stale(now) {
@@ -156,7 +156,7 @@ impl Proposer {
             self.try_another_quorum();
             self.ask_promises(out);
         }
-        out.arm(RETRANSMIT, now + self.leader.sender.rto.timeout());
+        out.arm(RETRANSMIT, now + self.leader.sender.timeout());
     }
 
     /// Leaves out the acceptors whose batches do not arrive. A path may carry a promise and yet lose every

@@ -1,4 +1,4 @@
-//! What the leader tells its [`Controller`](crate::protocol::transport::sending::congestion::Controller), and what it asks it.
+//! What the leader tells its [`Sender`](crate::protocol::transport::sending::Sender), and what it asks it.
 //!
 //! The majority sets the pace. A packet counts as arrived once a majority of the acceptors has read it, or a
 //! later one. So neither a slow disk nor a narrow path to a minority looks like a queue.
@@ -7,8 +7,9 @@ use super::super::outbox::{Outbox, To};
 use super::submit_queue::AckLimits;
 use super::{Nanos, Proposer};
 use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG, MS};
+use crate::protocol::transport::sending::{Answer, Arrivals, Confirmation, Progress};
 use core::net::SocketAddr;
-use wire::{Body, Packet, Range, RangeRecord};
+use wire::{Body, Packet, Phase2b, Range, RangeRecord};
 
 /// So many packets may wait at the leader, however slow its path is. With many copies they are fewer.
 const BACKLOG_MIN: u64 = 32;
@@ -50,61 +51,103 @@ impl Proposer {
         self.setup.layout.batch_packet(self.proposals.window().bytes(instance).map_or(0, <[u8]>::len))
     }
 
-    /// A vote in this leader's ballot shows what has arrived, and its gaps show what has not.
-    pub(super) fn judge_path(
+    /// Tells the sender what a new vote in this leader's ballot shows.
+    #[inline]
+    pub(super) fn tell_sender(
+        &mut self,
+        now: Nanos,
+        acceptor: usize,
+        from: SocketAddr,
+        vote: &Packet<'_>,
+        out: &mut Outbox,
+    ) {
+        let Body::Phase2b(body, ..) = vote.body else { return };
+        let heard_until = body.heard_until();
+        self.leader.heard_until[acceptor] = heard_until;
+        let (closed_hole, arrivals) = match out.host().is_loopback {
+            true => (None, None),
+            false => self.judge_path(now, acceptor, from, vote, out),
+        };
+        // The acceptor of this node tells nothing about the network.
+        let is_sibling = out.host().siblings.contains(&from);
+        let newest = if is_sibling { None } else { self.take_newest(body) };
+        let sender = &mut self.leader.sender;
+        let progress = match () {
+            () if !sender.doubts_timeout() => Progress::None,
+            () if self.proposals.can_advance() => Progress::Whole,
+            () if sender.path().has_many_copies() && !out.is_sibling(To::Peer(from)) => Progress::Partial,
+            () => Progress::None,
+        };
+        if sender.on_answer(now, Answer { heard_until, newest, closed_hole, arrivals, progress }) {
+            out.publish_path(sender.round_trip(), sender.path().is_limiting(), sender.path().is_policed());
+        }
+    }
+
+    /// Returns the last instance of a vote, unless an earlier vote has come as far.
+    #[inline]
+    fn take_newest(&mut self, vote: &Phase2b) -> Option<u64> {
+        let top = self.proposals.window().tally.top(self.proposals.ballot()).min(vote.room.read_until.get());
+        (top > self.leader.measured_until).then(|| {
+            self.leader.measured_until = top;
+            top - 1
+        })
+    }
+
+    /// Confirms what a vote has heard, and reads its gaps. Returns the [hole](Answer::closed_hole) that has
+    /// closed, and what has become of the instances that no earlier vote of this acceptor has covered.
+    fn judge_path(
         &mut self,
         now: Nanos,
         acceptor: usize,
         from: SocketAddr,
         vote: &Packet<'_>,
         out: &Outbox,
-    ) {
-        let Body::Phase2b(body, _, ranges) = vote.body else { return };
+    ) -> (Option<u64>, Option<Arrivals>) {
+        let Body::Phase2b(body, _, ranges) = vote.body else { return (None, None) };
         self.confirm_until(now, acceptor, body.heard_until(), false);
         let leader = &mut self.leader;
         leader.stragglers.note_progress(from, body.complete_until.get());
         let mut until = body.room.read_until.get().min(leader.sent_until);
         let first = leader.judged_until[acceptor].max(body.decided_until.get());
-        while until > first && now < leader.sender.path.may_arrive_until(leader.sender.sending(until - 1).at)
+        while until > first
+            && now < leader.sender.path().may_arrive_until(leader.sender.sending(until - 1).at)
         {
             until -= 1;
         }
         leader.judged_until[acceptor] = until;
         // A spared acceptor lacks only what was never sent to it.
         if out.is_sibling(To::Peer(from)) || out.spared().contains(&from) {
-            return;
+            return (None, None);
         }
         let mut accepted = RangeRecord::all(ranges);
         let hole = accepted
             .next()
             .map(|range| range.until)
             .filter(|hole| *hole < until && accepted.next().is_some());
-        if let Some(former) = core::mem::replace(&mut leader.holes[acceptor], hole)
-            && RangeRecord::all(ranges).any(|range| (range.first..range.until).contains(&former))
-        {
-            leader.sender.hole_closed(now, former, body.heard_until());
-        }
+        let closed_hole = core::mem::replace(&mut leader.holes[acceptor], hole).filter(|former| {
+            RangeRecord::all(ranges).any(|range| (range.first..range.until).contains(former))
+        });
         if first >= until {
-            return;
+            return (closed_hole, None);
         }
         // A full queue at the leader's link may drop only the last copy of each packet, so a minority counts too.
         let overlap = |range: Range| range.until.min(until).saturating_sub(range.first.max(first));
         let arrived: u64 = RangeRecord::all(ranges).map(overlap).sum();
         let lost = (until - first).saturating_sub(arrived);
-        leader.sender.path.count_arrivals(now, leader.sender.sending(first).at, arrived, lost);
         if lost > 0 {
             leader.stragglers.note_loss(from);
         }
+        (closed_hole, Some(Arrivals { first, arrived, lost }))
     }
 
-    /// Tells the controller how much still lacks a majority, although it should have one by now.
+    /// Tells the sender how much still lacks a majority, although it should have one by now.
     #[cold]
     pub(super) fn review_path(&mut self, now: Nanos) {
         let overdue = (self.frontier()..self.leader.sent_until)
             .filter(|instance| self.leader.sender.is_overdue(now, *instance) && !self.has_majority(*instance))
             .map(|instance| self.packet_length(instance))
             .sum();
-        self.leader.sender.path.review(now, overdue);
+        self.leader.sender.on_review(now, overdue);
     }
 
     /// An acceptor whose vote waits for its disk has read the proposals below this instance.
@@ -125,10 +168,8 @@ impl Proposer {
         let mut all = leader.confirmed_until;
         all[..set.len()].sort_unstable();
         let until = all[set.len() - set.majority()];
-        if leader.pacemaker.is_replaced(now, acceptor, until) {
-            leader.sender.path.doubt_distance();
-        }
-        leader.sender.path.confirm(now, until, is_prompt);
+        let has_new_pacemaker = leader.pacemaker.is_replaced(now, acceptor, until);
+        leader.sender.on_confirmation(now, Confirmation { until, is_prompt, has_new_pacemaker });
     }
 
     /// What bounds the credit of clients. Every call waits behind the batches that the path has not taken yet.
@@ -138,17 +179,16 @@ impl Proposer {
         if out.host().is_loopback {
             return AckLimits { space: self.space, free, packet, is_backlogged: false, is_path_full: false };
         }
-        let (next, allowed) = (self.leader.sent_until, self.leader.sender.path.carries(LEADER_BACKLOG));
+        let (next, path) = (self.leader.sent_until, self.leader.sender.path());
         let backlog = proposed_until.saturating_sub(next) * self.packet_length(next).max(packet) as u64;
-        let least_backlog = BACKLOG_MIN * self.leader.sender.path.unit();
+        let (allowed, least_backlog) = (path.carries(LEADER_BACKLOG), BACKLOG_MIN * path.unit());
         // With many copies, even the first credit could make other calls wait for seconds.
-        let least =
-            if self.leader.sender.path.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
+        let least = if path.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
         AckLimits {
             space: self.space,
             free: free.min((3 * allowed).max(least) / packet as u64),
             packet,
-            is_path_full: self.leader.sender.path.is_limiting(),
+            is_path_full: path.is_limiting(),
             is_backlogged: backlog > allowed.max(least_backlog),
         }
     }

@@ -233,7 +233,7 @@ impl Proposer {
         // A repair for a whole crowd pays only with multicast, and not for what a newcomer lacks.
         let is_crowded = self.guests.is_crowded();
         // Behind a policer, its unicast copies would take the place of proposals.
-        let are_copies_scarce = out.host().is_unicast && self.leader.sender.path.is_policed();
+        let are_copies_scarce = out.host().is_unicast && self.leader.sender.path().is_policed();
         let shares = asker.0 == Role::Learner
             && !self.leader.flow.has_left(asker)
             && match is_crowded {
@@ -246,8 +246,8 @@ impl Proposer {
         let served_from =
             u64::from(first == 0 && asker.0 == Role::Learner && !(0..decided_until).all(is_held));
         // Proposals wait at the same link. A crowd also waits for processors, which only the votes show.
-        let busy = if is_crowded { self.leader.sender.rto.round_trip().min(QUEUED_MAX) } else { 0 };
-        let queued_since = now.saturating_sub(self.leader.sender.path.round_trip().max(busy));
+        let busy = if is_crowded { self.leader.sender.round_trip().min(QUEUED_MAX) } else { 0 };
+        let queued_since = now.saturating_sub(self.leader.sender.path().round_trip().max(busy));
         // If each learner of a crowd needs its own copy, even the last instances would fill the leader's link.
         let serves_only_holes = self.is_of_crowd(asker) && !shares && !out.host().is_loopback;
         // Handing on takes the leader's link too, which proposals in flight need more.
@@ -279,7 +279,7 @@ impl Proposer {
                 if self.repairs.is_queued((to, instance), queued_since, is_crowded && !has_begun) {
                     continue;
                 }
-                if !self.leader.sender.path.try_send_extra(now, length, is_crowded && has_begun) {
+                if !self.leader.sender.try_send_extra(now, length, is_crowded && has_begun) {
                     // Silence would cost that learner its whole backoff, although other links may be idle.
                     if may_hand_on && instance < stored_until && elsewhere.accepts(instance) {
                         elsewhere.insert(instance);
@@ -293,7 +293,7 @@ impl Proposer {
                 self.pause_long_entries(now);
                 out.count_repeats(1);
                 if shared || !is_crowded {
-                    self.leader.sender.sendings.mark(instance, now, sequence);
+                    self.leader.sender.on_sent(now, instance, sequence, None);
                 }
             }
         }

@@ -1,42 +1,100 @@
 //! Sending packets until they have arrived, at the pace that their path allows.
 //!
 //! A leader sends instances, a client sends entries, and a process that catches up over a long path asks
-//! for instances. Each has one [`Sender`], which knows such an *item* by its number.
+//! for instances. Each has one [`Sender`], which knows such an *item* by its number. The role keeps the items
+//! and writes the packets. It tells its sender what happens, and the sender decides:
+//!
+//! | the role tells | the sender decides | where |
+//! |---|---|---|
+//! | what leaves | whether more may leave | this file |
+//! | what the receivers have | which items are lost | [`answers`] |
+//! | that the retransmission timer has fired | whether that is a timeout, and which probes leave | [`timeouts`] |
+//!
+//! Only the sender changes its [congestion controller](congestion) and its [timeout](rto).
 
-pub(in crate::protocol) mod congestion;
+mod answers;
+pub(super) mod congestion;
 pub mod rto;
 mod sendings;
+mod timeouts;
 
+pub(in crate::protocol) use answers::{Answer, Arrivals, Confirmation, ItemFate, Progress};
+pub(in crate::protocol) use timeouts::{Probes, Timeout, TimeoutCause};
+
+use crate::limits::FIRST_WINDOW;
 use crate::protocol::{Nanos, Outbox};
 use congestion::Controller;
-use rto::{PROBE_PACKETS, Rto};
+use core::ops::Range;
+use rto::Rto;
 use sendings::{Sending, Sendings};
 
-/// The items that a timeout repeats.
-pub(in crate::protocol) type Probes = heapless::Vec<u64, PROBE_PACKETS>;
+/// How the senders of the roles differ.
+pub(in crate::protocol) struct SenderSettings {
+    /// Bytes of a full packet.
+    pub packet: usize,
+    /// How many of the latest items the sender remembers, a power of two.
+    pub items: usize,
+    /// How many packets in flight it can time.
+    pub timed_packets: usize,
+    /// The bounds of the timeout: see [`Rto::new`].
+    pub timeout: Range<Nanos>,
+    /// The role's timer for timeouts.
+    pub retransmit_timer: usize,
+    /// The role's timer that only causes a turn, when a packet may leave or has become lost.
+    pub pace_timer: usize,
+    /// Many such senders may share one short queue, so each may slow down further than a lone one.
+    pub is_one_of_many: bool,
+    /// A loss after several timeouts [collapses](Controller::collapse) the window.
+    pub collapses: bool,
+}
 
 /// What a process knows about one path, and about the items that it has sent on it.
 pub(in crate::protocol) struct Sender {
-    pub path: Controller,
-    pub rto: Rto,
-    pub sendings: Sendings,
+    settings: SenderSettings,
+    path: Controller,
+    rto: Rto,
+    sendings: Sendings,
+    /// Since when the retransmission timer runs.
+    waiting_since: Option<Nanos>,
+    /// An answer has brought progress since the last [`Sender::on_timer`].
+    has_progressed: bool,
 }
 
 impl Sender {
-    /// Remembers the latest so many `items`, which is a power of two.
-    pub fn new(path: Controller, rto: Rto, items: usize) -> Sender {
-        Sender { path, rto, sendings: Sendings::new(items) }
+    pub fn new(settings: SenderSettings) -> Sender {
+        let path = Controller::new(settings.packet, FIRST_WINDOW, settings.timed_packets);
+        Sender {
+            path: if settings.is_one_of_many { path.one_of_many() } else { path },
+            rto: Rto::new(settings.timeout.start, settings.timeout.end),
+            sendings: Sendings::new(settings.items),
+            waiting_since: None,
+            has_progressed: false,
+            settings,
+        }
     }
 
+    /// What is known about the path.
+    #[inline]
+    pub fn path(&self) -> &Controller {
+        &self.path
+    }
+
+    /// When an item was sent, and how often.
     #[inline]
     pub fn sending(&self, item: u64) -> Sending {
         self.sendings.get(item)
     }
 
-    /// An item leaves in the packet of this sequence number. It has a `length` if it crosses a link.
-    /// Returns whether it has left before.
+    /// Whether a packet may leave now. If not, a confirmation or the pace timer brings the next chance.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
+    pub fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
+        self.path.is_clear(now, self.settings.pace_timer, out)
+    }
+
+    /// An item leaves in the packet of this sequence number. It has a `length` if it counts as in flight on a
+    /// link. Returns whether it has left before.
+    #[inline]
+    pub fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
         let is_repeat = self.sendings.mark(item, now, sequence);
         if let Some(length) = length {
             self.path.sent(now, sequence, length, is_repeat);
@@ -44,62 +102,39 @@ impl Sender {
         is_repeat
     }
 
-    /// An answer names this item as the newest. Returns whether that has measured a round trip. It has not if
-    /// the item was repeated, because the answer may be to either copy (RFC 6298 §3).
-    #[inline]
-    pub fn measure(&mut self, now: Nanos, item: u64) -> bool {
-        let sending = self.sending(item);
-        if sending.times == 1 {
-            self.rto.measured(now.saturating_sub(sending.at));
-        }
-        sending.times == 1
-    }
-
-    /// Whether an item is lost, if a receiver lacks it that has heard the packet before `heard_until`. If it
-    /// may only be late, this `timer` fires when that has ended.
-    #[inline]
-    pub fn is_lost(
-        &self,
+    /// Like [`Sender::on_sent`], for an item that the role asks for. A repeat may only mean that the request was
+    /// lost, so it counts against the path only if the answer `was_lost`.
+    pub fn on_requested(
+        &mut self,
         now: Nanos,
-        sending: &Sending,
-        heard_until: u64,
-        timer: usize,
-        out: &mut Outbox,
+        item: u64,
+        sequence: u64,
+        length: usize,
+        was_lost: bool,
     ) -> bool {
-        if !sending.is_overtaken(heard_until) {
-            return false;
-        }
-        let until = self.path.may_arrive_until(sending.at);
-        if now < until {
-            out.arm(timer, until);
-        }
-        now >= until
+        self.path.sent(now, sequence, length, was_lost);
+        self.sendings.mark(item, now, sequence)
     }
 
-    /// A receiver has an item that seemed lost, and has heard the packet before `heard_until`. If no
-    /// repeat can have brought the item, the path has reordered packets.
-    pub fn hole_closed(&mut self, now: Nanos, item: u64, heard_until: u64) {
-        let sending = self.sending(item);
-        if sending.times == 1 || sending.sequence >= heard_until {
-            self.path.note_reordering(now);
-        }
+    /// Whether a packet that nobody confirms may leave: see [`Controller::try_send_extra`].
+    pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
+        self.path.try_send_extra(now, length, may_borrow)
     }
 
-    /// Whether an item should have arrived by now.
-    pub fn is_overdue(&self, now: Nanos, item: u64) -> bool {
-        let sending = self.sending(item);
-        sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
+    /// From now on the sender's link carries each new packet this often.
+    #[inline]
+    pub fn set_copies(&mut self, copies: usize) {
+        self.path.set_copies(copies);
     }
 
-    /// The item has not arrived, or its answer is overdue.
-    pub fn lost(&mut self, now: Nanos, item: u64) {
-        self.path.lost(now, self.sending(item).at);
+    /// Packets take an unknown path from now on, and begin with a `window` of so many bytes.
+    pub fn change_path(&mut self, window: usize) {
+        self.path.restart(window);
     }
 
-    /// Returns `count` probes, which take turns among the `waiting` items. Each puts so many `bytes` on the link.
-    pub fn probes(&mut self, waiting: &[u64], count: usize, bytes: usize) -> Probes {
-        let probes: Probes = waiting.iter().copied().cycle().take(count).collect();
-        self.rto.count_probe(probes.len() * bytes);
-        probes
+    /// The items from this one on count as never sent, and nothing waits for them.
+    pub fn rewind(&mut self, first: u64) {
+        self.sendings.forget_from(first);
+        self.reset_timer();
     }
 }

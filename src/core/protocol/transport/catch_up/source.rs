@@ -57,3 +57,59 @@ impl SourceChoice {
         Some(*local).filter(|_| now >= self.remote_until)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::super::single_requests::tests::outbox;
+    use super::super::{CatchUpTimer, Missing};
+    use super::*;
+    use crate::protocol::To;
+    use wire::{Range, Role};
+
+    #[test]
+    fn a_role_waits_for_a_while_until_the_log_of_its_acceptor_is_confirmed() {
+        let address = ([127, 0, 0, 1], 1).into();
+        let first_source = |confirmed_at: Nanos| {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            (0..200).map(|turn| turn * MS).find_map(|now| {
+                let (log_id, is_confirmed) = (out.log_id(), now >= confirmed_at);
+                out.host_mut().local_log = Some(LocalLog {
+                    address,
+                    log_id,
+                    kept_from: 0,
+                    complete_until: 50,
+                    narrow_until: Nanos::MAX,
+                    is_confirmed,
+                });
+                Some(catch_up.turn_in_node(now, 0, Range::new(5, 1000), &|_| Missing::new(), &mut out)?.1)
+            })
+        };
+        assert_eq!(first_source(50 * MS), Some(To::Peer(address)));
+        assert_eq!(first_source(Nanos::MAX), Some(To::Group(Role::Proposer)));
+    }
+
+    #[test]
+    fn a_log_on_the_same_host_is_asked_only_if_it_has_what_the_process_needs() {
+        let (address, leader) = (([127, 0, 0, 1], 1).into(), To::Group(Role::Proposer));
+        for (is_in_node, frontier, skips_to, source) in [
+            (true, 5, 0, To::Peer(address)),
+            (true, 5, 16_384, leader),
+            (false, 5, 0, To::Peer(address)),
+            (false, 50, 0, leader),
+        ] {
+            let (mut catch_up, mut out) = (CatchUpTimer::new(1), outbox());
+            let (log_id, kept_from, complete_until) = (out.log_id(), 0, 50);
+            let log =
+                LocalLog { address, log_id, kept_from, complete_until, narrow_until: 0, is_confirmed: true };
+            match is_in_node {
+                true => out.host_mut().local_log = Some(log),
+                false => catch_up.use_neighbour(log),
+            }
+            catch_up.skip_to(skips_to);
+            let gap = Range::new(frontier, 20_000);
+            let asked =
+                (0..9).find_map(|ms| catch_up.turn_in_node(ms * MS, 0, gap, &|_| Missing::new(), &mut out));
+            assert_eq!(asked.map(|(_, to)| to), Some(source), "{is_in_node} {frontier} {skips_to}");
+        }
+    }
+}

@@ -6,18 +6,16 @@
 //! requests and find the lost answers. The peers see ordinary requests.
 
 use super::{Missing, Nanos, Outbox};
-use crate::limits::{CATCH_UP_MAX, FIRST_WINDOW, MS, STREAM_MAX};
-use crate::protocol::transport::sending::Sender;
-use crate::protocol::transport::sending::congestion::Controller;
-use crate::protocol::transport::sending::rto::Rto;
+use crate::limits::{CATCH_UP_MAX, MS, STREAM_MAX};
+use crate::protocol::transport::sending::{Confirmation, ItemFate, Sender, SenderSettings};
 use wire::Range;
 
 /// The least time between two requests, in which the receiver can read the answer to the first.
 const SPACING: Nanos = 2 * MS;
-/// Each request costs the leader a turn, so a round trip has only so many that could have been longer.
+/// The most requests in a round trip that could have been longer. Each costs the leader a turn.
 const SHORT_REQUESTS: u64 = 16;
-/// An answer leaves at once, and must fit into a short queue. So a request asks for so many packets,
-/// or for twice what the path has carried since the last request, in at most this time.
+/// The size of a request: so many packets, or twice what the path has carried since the last request, in at
+/// most this time. An answer leaves at once, and must fit into a short queue.
 const BURST: u64 = 32;
 const BURST_TIME: Nanos = 16 * MS;
 /// How long the first answer may take, beside the delay that is known.
@@ -25,8 +23,11 @@ const FIRST_WAIT: Nanos = 250 * MS;
 /// A stream is wasteful once it has repeated more instances than have come, by this margin.
 const WASTE_MAX: i64 = 128;
 
+/// Catch-up with many requests in flight.
 pub(super) struct Stream {
     sender: Sender,
+    /// The role's timer for catch-up.
+    timer: usize,
     packet: u64,
     /// How many instances were asked for. That gives each its sequence number.
     sequence: u64,
@@ -44,7 +45,7 @@ pub(super) struct Stream {
     /// because a single overflow of a queue can lose that much.
     waste: i64,
     /// When the stream last got an answer, or began.
-    pub served_at: Nanos,
+    served_at: Nanos,
 }
 
 /// What bounds one request.
@@ -57,10 +58,20 @@ pub(super) struct Bounds {
 }
 
 impl Stream {
-    pub fn new(now: Nanos, packet: usize, fresh_from: u64) -> Stream {
-        let path = Controller::new(packet, FIRST_WINDOW, STREAM_MAX as usize);
+    /// Begins a stream. Single requests have already asked for the instances below `fresh_from`.
+    pub fn new(now: Nanos, timer: usize, packet: usize, fresh_from: u64) -> Stream {
         Stream {
-            sender: Sender::new(path, Rto::new(4 * MS, 50 * MS), STREAM_MAX as usize),
+            sender: Sender::new(SenderSettings {
+                packet,
+                items: STREAM_MAX as usize,
+                timed_packets: STREAM_MAX as usize,
+                timeout: 4 * MS..50 * MS,
+                retransmit_timer: timer,
+                pace_timer: timer,
+                is_one_of_many: false,
+                collapses: false,
+            }),
+            timer,
             packet: packet as u64,
             sequence: 0,
             heard_until: 0,
@@ -74,30 +85,29 @@ impl Stream {
         }
     }
 
+    /// When the stream last got an answer, or began.
+    pub fn served_at(&self) -> Nanos {
+        self.served_at
+    }
+
     pub fn note_repair(&mut self, instance: u64) {
         self.repairs.write(instance);
     }
 
-    /// Tells the controller about the repairs that have come since the last turn.
+    /// Tells the sender about the repairs that have come since the last turn.
     pub fn confirm(&mut self, now: Nanos) {
         let before = self.heard_until;
         for instance in self.repairs.oldest_ordered() {
-            let sending = self.sender.sending(*instance);
-            // An instance that was asked for twice and comes this soon answers the earlier request.
-            let is_early = now - sending.at < self.sender.path.distance();
-            let seemed_lost =
-                sending.is_overtaken(before) && now >= self.sender.path.may_arrive_until(sending.at);
-            if is_early && sending.times > 1 || sending.times == 1 && seemed_lost {
-                self.sender.path.note_reordering(now);
-            } else if sending.times > 0 && (!is_early || *instance >= self.fresh_from) {
-                self.heard_until = self.heard_until.max(sending.sequence + 1);
+            if let Some(until) = self.sender.on_received(now, *instance, before, *instance >= self.fresh_from)
+            {
+                self.heard_until = self.heard_until.max(until);
             }
         }
         self.waste = (self.waste - self.repairs.len() as i64).max(-(STREAM_MAX as i64));
         self.repairs.clear();
         if self.heard_until > before {
             self.served_at = now;
-            self.sender.path.confirm(now, self.heard_until, false);
+            self.sender.on_confirmation(now, Confirmation::until(self.heard_until));
         }
     }
 
@@ -109,8 +119,8 @@ impl Stream {
 
     /// When the silence shows that no answer is coming, if the network takes this time for one.
     pub fn deadline(&self, path: Nanos) -> Nanos {
-        let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.path.round_trip() };
-        self.served_at + path + wait + self.sender.rto.timeout()
+        let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.path().round_trip() };
+        self.served_at + path + wait + self.sender.timeout()
     }
 
     /// The end of the instances that the next request may name.
@@ -118,40 +128,33 @@ impl Stream {
         (self.asked_until.max(frontier) + CATCH_UP_MAX).min(frontier + STREAM_MAX)
     }
 
-    /// Whether a request may leave now. If not, an answer or this `timer` brings the next chance.
-    pub fn is_clear(&self, now: Nanos, timer: usize, out: &mut Outbox) -> bool {
+    /// Whether a request may leave now. If not, an answer or the timer brings the next chance.
+    pub fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
         let is_early = now < self.next_at;
         if is_early {
-            out.arm(timer, self.next_at);
+            out.arm(self.timer, self.next_at);
         }
-        !is_early && self.sender.path.is_clear(now, timer, out)
+        !is_early && self.sender.is_clear(now, out)
     }
 
     /// Chooses those of the `missing` instances that are new or lost, as far as the path has room.
-    pub fn request(
-        &mut self,
-        now: Nanos,
-        timer: usize,
-        missing: &[Range],
-        bounds: Bounds,
-        out: &mut Outbox,
-    ) -> Missing {
+    pub fn request(&mut self, now: Nanos, missing: &[Range], bounds: Bounds, out: &mut Outbox) -> Missing {
         let burst =
-            BURST.max(2 * self.sender.path.carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
+            BURST.max(2 * self.sender.path().carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
         let end = self.sequence + bounds.instances.min(burst.div_ceil(bounds.packets_each));
         let (mut request, mut cut_at) = (Missing::new(), None);
         let instances =
             missing.iter().flat_map(|range| (range.first..range.until).map(|at| (at, at == range.first)));
         let length = (bounds.packets_each * self.packet) as usize;
-        if self.sender.path.is_review_due(now) {
+        if self.sender.path().is_review_due(now) {
             let lost = instances.clone().map(|(instance, _)| self.sender.sending(instance));
             let lost = lost.filter(|sending| sending.times > 0 && sending.is_overtaken(self.heard_until));
-            self.sender.path.review(now, lost.count() * length);
+            self.sender.on_review(now, lost.count() * length);
         }
         for (instance, is_first) in instances {
             let sending = self.sender.sending(instance);
             if sending.times > 0 {
-                if !self.sender.is_lost(now, &sending, self.heard_until, timer, out) {
+                if !matches!(self.sender.judge(now, instance, self.heard_until, out), ItemFate::Lost(_)) {
                     continue;
                 }
                 // If nothing came before it in its answer, the request itself was probably lost.
@@ -161,23 +164,23 @@ impl Stream {
             }
             let is_cut = sending.times > 0 && cut_at == Some(sending.at);
             if is_cut {
-                self.sender.lost(now, instance);
+                self.sender.on_loss(now, instance);
             }
-            if self.sequence == end || request.is_full() || !self.sender.path.has_room() {
+            if self.sequence == end || request.is_full() || !self.sender.path().has_room() {
                 break;
             }
             match request.last_mut().filter(|last| last.until == instance) {
                 Some(last) => last.until += 1,
                 None => request.push(Range::new(instance, instance + 1)).expect("the request is not full"),
             }
-            self.waste += i64::from(self.sender.sendings.mark(instance, now, self.sequence));
-            self.sender.path.sent(now, self.sequence, length, is_cut);
+            self.waste += i64::from(self.sender.on_requested(now, instance, self.sequence, length, is_cut));
             (self.sequence, self.asked_until) = (self.sequence + 1, self.asked_until.max(instance + 1));
         }
         if !request.is_empty() {
-            let pause = if self.sequence == end { 0 } else { self.sender.path.round_trip() / SHORT_REQUESTS };
+            let pause =
+                if self.sequence == end { 0 } else { self.sender.path().round_trip() / SHORT_REQUESTS };
             (self.asked_at, self.next_at) = (now, now + pause.max(SPACING));
-            out.arm(timer, self.next_at);
+            out.arm(self.timer, self.next_at);
         }
         request
     }

@@ -1,0 +1,355 @@
+//! Catch-up with one request in flight.
+//!
+//! A process waits for a random moment before it asks about a gap. The packet may only be late, and
+//! another process's request may bring the repair for all (RFC 5401 §2). If a request is not
+//! answered, the process repeats it ever more slowly. If it is answered and the gap is long, the
+//! next request follows at once.
+//!
+//! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
+//! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
+//! only fill that with copies. A slow link also limits the [size](request_size) of each request, a busy one
+//! [lengthens the wait](patience), and a policer sets the [pace](request_pace).
+
+mod patience;
+mod request_pace;
+mod request_size;
+
+use crate::limits::{MS, US};
+use crate::protocol::random::Random;
+use crate::protocol::transport::sending::rto::PROBE_PACKETS;
+use crate::protocol::{Nanos, Notice, Outbox};
+use patience::Patience;
+use request_pace::{PartialAnswer, RequestPace};
+use request_size::RequestSize;
+use wire::Range;
+
+/// A gap of this many instances is worth telling a person.
+const LONG: u64 = 4096;
+/// How long the process waits for an answer, or more of one, at random.
+const ANSWER: core::ops::Range<Nanos> = 4 * MS..6 * MS;
+/// Where half of all packets are lost, three of four short requests bring nothing. A wait that doubled each time
+/// would be long on average, so on a lossy path it begins to double only after so many.
+const LOSSY_SILENCES: u32 = 8;
+const LOSSY_LIFE: Nanos = 5_000 * MS;
+/// If nothing but copies came for this long, the process asks again all the same.
+const COPIES: Nanos = 1_000 * MS;
+/// After so many requests without any answer, the answers may all be waiting in one queue.
+const SILENCES: u32 = 3;
+
+/// Decides when the next request leaves, and where it ends.
+pub(super) struct SingleRequests {
+    random: Random,
+    request_size: RequestSize,
+    pace: RequestPace,
+    patience: Patience,
+    /// How long the network takes for a request and its answer, with its queues.
+    delay: Nanos,
+    /// `None`: no gap is known.
+    waiting: Option<Waiting>,
+    /// A repair came since the last step.
+    flows: bool,
+    /// The highest instance that was repaired since the last request.
+    highest: u64,
+    /// The path counts as lossy until then, because an answer has had a hole.
+    lossy_until: Nanos,
+    /// Where the last request ended, if it was only a probe.
+    probed: Option<u64>,
+    /// A person was told that this process catches up.
+    announced: bool,
+}
+
+/// What bounds a request, beside its path.
+#[derive(Clone, Copy)]
+pub(super) struct RequestBounds {
+    /// The instances that the process can take at a time.
+    pub instances: u64,
+    /// The end of what the node's acceptor has, if the request goes to that one.
+    pub local_until: Option<u64>,
+}
+
+/// The wait before the first request for a gap, or for the answer to a request.
+#[derive(Clone, Copy)]
+struct Waiting {
+    /// Where the frontier was when this wait began, or a repair came last.
+    frontier: u64,
+    /// When it was asked, or the frontier moved last.
+    moved: Nanos,
+    until: Nanos,
+    /// The end of what was asked for, if something was.
+    asked: Option<u64>,
+    /// Nothing came since it was asked for.
+    silent: bool,
+    /// The request may still wait for the disk of its sender.
+    may_be_held: bool,
+    /// How many requests in a row have brought nothing.
+    silences: u32,
+}
+
+impl SingleRequests {
+    pub fn new(seed: u64) -> SingleRequests {
+        SingleRequests {
+            random: Random::new(seed),
+            request_size: RequestSize::default(),
+            pace: RequestPace::new(),
+            patience: Patience::default(),
+            delay: 0,
+            waiting: None,
+            flows: false,
+            highest: 0,
+            lossy_until: 0,
+            probed: None,
+            announced: false,
+        }
+    }
+
+    /// The end of a turn, in which the process lacks decided instances from `frontier` to `known`. Returns the
+    /// end of the request that is due.
+    pub fn step(
+        &mut self,
+        now: Nanos,
+        frontier: u64,
+        known: u64,
+        bounds: RequestBounds,
+        out: &mut Outbox,
+    ) -> Option<u64> {
+        if known <= frontier {
+            if core::mem::take(&mut self.announced) {
+                out.notice(Notice::CaughtUp { until: frontier });
+            }
+            self.stop_waiting();
+            self.forget_path();
+            self.pace.forget_request();
+            return None;
+        }
+        let network = if bounds.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
+        let (is_lossy, extra) = (self.is_lossy(now, out), self.patience.extra(now, frontier));
+        // On a lossy path, a copy is mostly the repair that another process has asked for.
+        self.delay = network + if is_lossy { 0 } else { extra } + self.request_size.backoff;
+        if self.flows {
+            // Recent round trips include the queue of the answers, which would then justify itself.
+            self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
+        }
+        let gap = Range { first: frontier, until: known };
+        let ended = self.end_wait(now, gap, is_lossy, out)?;
+        if known - frontier >= LONG && !core::mem::replace(&mut self.announced, true) {
+            out.notice(Notice::CatchingUp { from: frontier, until: known });
+        }
+        Some(self.ask(now, gap, ended, bounds, is_lossy, out))
+    }
+
+    /// When the next step is due.
+    pub fn deadline(&self) -> Option<Nanos> {
+        self.waiting.map(|waiting| waiting.until)
+    }
+
+    /// The repair of an instance came. It is for another process if it lies more than `near` below the frontier.
+    pub fn note_repair(&mut self, instance: u64, near: u64) {
+        self.patience.note_repair(instance);
+        let ours = |waiting: &Waiting| {
+            instance.saturating_add(near) >= waiting.frontier
+                && waiting.asked.is_some_and(|asked| instance < asked)
+        };
+        if self.waiting.as_ref().is_some_and(ours) {
+            (self.flows, self.highest) = (true, self.highest.max(instance));
+            self.request_size.count_repair();
+        }
+    }
+
+    /// Part of a repair came, so the request was not in vain.
+    pub fn note_fragment(&mut self) {
+        if let Some(waiting) = &mut self.waiting {
+            waiting.silent = false;
+        }
+    }
+
+    /// A write has held the request back for this time.
+    pub fn note_write(&mut self, time: Nanos) {
+        if let Some(waiting) = &mut self.waiting
+            && core::mem::take(&mut waiting.may_be_held)
+        {
+            waiting.until += time;
+        }
+    }
+
+    /// Another process has asked for these instances. The first request for one of them waits for that answer.
+    pub fn overheard(&mut self, now: Nanos, instances: core::ops::Range<u64>) {
+        if let Some(waiting) = &mut self.waiting
+            && waiting.asked.is_none()
+            && instances.contains(&waiting.frontier)
+        {
+            waiting.until = waiting.until.max(now + self.random.between(2 * MS, 4 * MS));
+        }
+    }
+
+    /// Tells the pace about a request that crosses a link. A crowd has its own rule for answers that are cut off.
+    pub fn count_request(&mut self, now: Nanos, request: &[Range], out: &Outbox) {
+        if !out.host().is_loopback && out.guest().is_crowded != Some(true) {
+            self.pace.count_request(now, request.iter().map(|range| range.until - range.first).sum());
+        }
+    }
+
+    /// At this time the path has set the pace of a stream.
+    pub fn note_narrow(&mut self, at: Nanos) {
+        self.request_size.note_narrow(at);
+    }
+
+    /// Gives up the present wait. The next step begins as if the gap were new.
+    pub fn stop_waiting(&mut self) {
+        self.waiting = None;
+    }
+
+    /// The gap is closed, or its rest comes over another path.
+    pub fn forget_path(&mut self) {
+        self.request_size.end();
+    }
+
+    /// Whether the last request has brought a repair.
+    pub fn was_served(&self) -> bool {
+        self.highest > 0
+    }
+
+    /// Whether the last request only probed for a late answer.
+    pub fn is_probing(&self) -> bool {
+        self.probed.is_some()
+    }
+
+    /// The end of the instances that may still come.
+    pub fn asked_until(&self) -> u64 {
+        self.probed.max(self.waiting.and_then(|waiting| waiting.asked)).unwrap_or(0)
+    }
+
+    /// How long the network takes for a request and its answer, with its queues.
+    pub fn delay(&self) -> Nanos {
+        self.delay
+    }
+
+    /// The shorter time from a request to its answer, among the last two.
+    pub fn least_wait(&self) -> Nanos {
+        self.request_size.least_wait()
+    }
+
+    /// Until when the link is known to set the pace of the answers.
+    pub fn narrow_until(&self) -> Nanos {
+        self.request_size.narrow_until
+    }
+
+    /// How long the answers to other learners may keep this one from any progress.
+    pub fn grace(&self) -> Nanos {
+        self.request_size.grace
+    }
+
+    /// Returns the present wait if it has ended, so that a request is due. Otherwise begins or prolongs a wait.
+    fn end_wait(&mut self, now: Nanos, gap: Range, is_lossy: bool, out: &Outbox) -> Option<Waiting> {
+        let (frontier, flows) = (gap.first, core::mem::take(&mut self.flows));
+        let Some(waiting) = &mut self.waiting else {
+            self.wait(now, frontier, None, 0, 0);
+            return None;
+        };
+        let answered = waiting.asked.is_some_and(|asked| frontier >= asked);
+        if !answered || gap.until - frontier <= 16 {
+            if answered || (waiting.asked.is_none() && frontier > waiting.frontier) {
+                // The log flows. What is missing now is another gap, or none.
+                self.wait(now, frontier, None, 0, 0);
+                return None;
+            }
+            // Proposals that a relay has delayed also close the gap, and need no second request either.
+            let has_moved = frontier > waiting.frontier;
+            if has_moved {
+                waiting.moved = now;
+            }
+            if (flows || has_moved && out.host().is_unicast) && now.saturating_sub(waiting.moved) < COPIES {
+                (waiting.frontier, waiting.silent, waiting.silences) = (frontier, false, 0);
+                let is_unbroken = frontier == self.highest + 1;
+                let outstanding =
+                    waiting.asked.filter(|_| is_unbroken && !is_lossy).map_or(0, |asked| asked - frontier);
+                let pause = if out.host().is_loopback { 0 } else { self.request_size.pause(outstanding) };
+                waiting.until = now + self.delay + pause + self.random.between(ANSWER.start, ANSWER.end);
+            }
+            if now < waiting.until {
+                return None;
+            }
+        }
+        if now < self.pace.next_at() {
+            waiting.until = self.pace.next_at();
+            return None;
+        }
+        Some(*waiting)
+    }
+
+    /// Returns the end of the request that follows the `ended` wait, and begins to wait for its answer.
+    fn ask(
+        &mut self,
+        now: Nanos,
+        gap: Range,
+        ended: Waiting,
+        bounds: RequestBounds,
+        is_lossy: bool,
+        out: &Outbox,
+    ) -> u64 {
+        let (frontier, known) = (gap.first, gap.until);
+        let overdue = ended.asked.filter(|asked| frontier < *asked);
+        let silences = if ended.silent && frontier == ended.frontier { ended.silences + 1 } else { 0 };
+        let doublings = silences.saturating_sub(if is_lossy { LOSSY_SILENCES } else { 0 });
+        let size = bounds.instances.min(self.end_answer(now, gap, overdue, out));
+        let until = known.min(frontier + size).min(bounds.local_until.unwrap_or(u64::MAX));
+        // Over a long or narrow path a late answer is likelier than a lost one, and a second copy is expensive.
+        // So it takes a hole in the answer, or a probe that has overtaken it, to ask for all again.
+        let has_hole = core::mem::take(&mut self.highest) > frontier;
+        if has_hole {
+            self.lossy_until = now + LOSSY_LIFE;
+        }
+        let is_lost = has_hole || self.probed == Some(frontier);
+        let may_queue =
+            !out.host().is_loopback && (now < self.narrow_until() || doublings >= SILENCES && until < known);
+        let late = overdue.filter(|_| (self.delay > 0 || may_queue) && !is_lost);
+        self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
+        if let Some(asked) = overdue {
+            self.patience.repeat(frontier..asked);
+        }
+        self.wait(now, frontier, late.or(Some(until)), silences, doublings);
+        self.probed.unwrap_or(until)
+    }
+
+    /// Judges the last answer, whose rest may be `overdue` up to an instance. Returns how many instances the path
+    /// allows in the next request.
+    fn end_answer(&mut self, now: Nanos, gap: Range, overdue: Option<u64>, out: &Outbox) -> u64 {
+        let (frontier, has_link) = (gap.first, !out.host().is_loopback);
+        let has_holes = self.highest > frontier;
+        if let Some(asked) = overdue.filter(|_| self.probed.is_none() && has_link) {
+            self.request_size.note_tail(now, asked.saturating_sub(self.highest.max(frontier)));
+        }
+        if overdue.is_none() || self.probed.is_some_and(|until| frontier >= until) {
+            self.request_size.note_whole();
+        } else if let Some(is_crowded) = out.guest().is_crowded.filter(|_| has_link) {
+            self.request_size.note_partial(now, has_holes, is_crowded);
+        }
+        let partial = overdue.map(|_| PartialAnswer { repairs: self.request_size.repairs(), has_holes });
+        let paced = self.pace.end_answer(now, partial, self.least_wait());
+        paced.min(self.request_size.next_request(now, gap.until, out))
+    }
+
+    /// Whether the path loses packets at random. A crowd or a narrow link may leave holes too, and then more
+    /// requests would only add to the queue.
+    fn is_lossy(&self, now: Nanos, out: &Outbox) -> bool {
+        now < self.lossy_until && now >= self.narrow_until() && out.guest().is_crowded != Some(true)
+    }
+
+    fn wait(&mut self, now: Nanos, frontier: u64, asked: Option<u64>, silences: u32, doublings: u32) {
+        let until = match asked {
+            None => now + self.delay / 4 + self.random.between(500 * US, 2 * MS),
+            Some(_) => now + self.delay + (self.random.between(ANSWER.start, ANSWER.end) << doublings.min(6)),
+        };
+        self.waiting = Some(Waiting {
+            frontier,
+            moved: now,
+            until,
+            asked,
+            silent: true,
+            may_be_held: asked.is_some(),
+            silences,
+        });
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests;

@@ -1,0 +1,157 @@
+//! What a [`Sender`] concludes from the answers of its receivers.
+
+use super::Sender;
+use super::sendings::Sending;
+use crate::protocol::{Nanos, Outbox};
+
+/// What one receiver has said about the items.
+pub struct Answer {
+    /// The receiver has heard the packets below this sequence number, or they are lost.
+    pub heard_until: u64,
+    /// An item that is later than all that were answered before. An earlier one may have waited for others, so
+    /// only this one measures a round trip.
+    pub newest: Option<u64>,
+    /// An item that the receiver lacked in its last answer, and has now.
+    pub closed_hole: Option<u64>,
+    pub arrivals: Option<Arrivals>,
+    pub progress: Progress,
+}
+
+/// How many of the items from `first` on have reached a receiver, and how many have not.
+pub struct Arrivals {
+    pub first: u64,
+    pub arrived: u64,
+    pub lost: u64,
+}
+
+/// Whether an answer is the one that the role has waited for.
+#[derive(Clone, Copy)]
+pub enum Progress {
+    None,
+    /// Other receivers must still answer, and their copies have crossed the same link.
+    Partial,
+    Whole,
+}
+
+/// How far the packets have left the path. With several receivers, a majority must have them.
+pub struct Confirmation {
+    /// Every packet below this sequence number has arrived, or is lost.
+    pub until: u64,
+    /// The receiver has answered without waiting for its disk.
+    pub is_prompt: bool,
+    /// Another receiver sets the pace than before, and it may be farther away.
+    pub has_new_pacemaker: bool,
+}
+
+impl Confirmation {
+    /// The confirmation of a path's only receiver.
+    #[inline]
+    pub fn until(until: u64) -> Confirmation {
+        Confirmation { until, is_prompt: false, has_new_pacemaker: false }
+    }
+}
+
+/// What has become of an item that a receiver lacks.
+pub enum ItemFate {
+    /// This sending of it is lost.
+    Lost(Sending),
+    /// Its first sending may still arrive. So may all later items, because they left after it.
+    InFlight,
+    /// A repeat of it may still arrive, which says nothing about later items.
+    Repeated,
+}
+
+impl Sender {
+    /// A receiver has answered. Returns whether that has measured a round trip.
+    #[inline(always)]
+    pub fn on_answer(&mut self, now: Nanos, answer: Answer) -> bool {
+        if let Some(sending) = answer.closed_hole.map(|item| self.sending(item))
+            && (sending.times == 1 || sending.sequence >= answer.heard_until)
+        {
+            self.path.note_reordering(now); // No repeat can have brought the item.
+        }
+        if let Some(Arrivals { first, arrived, lost }) = answer.arrivals {
+            self.path.count_arrivals(now, self.sending(first).at, arrived, lost);
+        }
+        // The answer to a repeated item may be to either copy (RFC 6298 §3).
+        let timed = answer.newest.map(|item| self.sending(item)).filter(|sending| sending.times == 1);
+        if let Some(sending) = timed {
+            self.rto.measured(now.saturating_sub(sending.at));
+        }
+        match answer.progress {
+            Progress::None => {}
+            Progress::Partial => self.rto.answered_in_part(answer.heard_until),
+            Progress::Whole => {
+                self.has_progressed = true;
+                self.rto.answered(now, answer.heard_until);
+            }
+        }
+        timed.is_some()
+    }
+
+    /// An item has come that the role has asked for. Earlier ones had confirmed the packets below `heard_until`.
+    /// It `is_fresh` if no request from before this sender can have brought it. Returns until which sequence
+    /// number it confirms the packets, if it answers the last request for it.
+    pub fn on_received(&mut self, now: Nanos, item: u64, heard_until: u64, is_fresh: bool) -> Option<u64> {
+        let sending = self.sending(item);
+        // An item that was asked for twice and comes this soon answers the earlier request.
+        let is_early = now - sending.at < self.path.distance();
+        let seemed_lost = sending.is_overtaken(heard_until) && now >= self.path.may_arrive_until(sending.at);
+        if is_early && sending.times > 1 || sending.times == 1 && seemed_lost {
+            self.path.note_reordering(now);
+            return None;
+        }
+        (sending.times > 0 && (!is_early || is_fresh)).then_some(sending.sequence + 1)
+    }
+
+    /// Packets have left the path, which makes room for others.
+    #[inline]
+    pub fn on_confirmation(&mut self, now: Nanos, confirmation: Confirmation) {
+        if confirmation.has_new_pacemaker {
+            self.path.doubt_distance();
+        }
+        self.path.confirm(now, confirmation.until, confirmation.is_prompt);
+    }
+
+    /// No item is in flight any more, although some packets may never be confirmed.
+    #[inline]
+    pub fn on_drained(&mut self) {
+        self.path.forget_flight();
+    }
+
+    /// Judges an item that a receiver lacks, which has heard the packet before `heard_until`. If the item may
+    /// only be late, the pace timer fires when that has ended.
+    #[inline]
+    pub fn judge(&self, now: Nanos, item: u64, heard_until: u64, out: &mut Outbox) -> ItemFate {
+        let sending = self.sending(item);
+        if sending.is_overtaken(heard_until) {
+            let until = self.path.may_arrive_until(sending.at);
+            if now >= until {
+                return ItemFate::Lost(sending);
+            }
+            out.arm(self.settings.pace_timer, until);
+        }
+        if sending.times == 1 { ItemFate::InFlight } else { ItemFate::Repeated }
+    }
+
+    /// An item is lost, and the role needs to repeat it.
+    pub fn on_loss(&mut self, now: Nanos, item: u64) {
+        self.path.lost(now, self.sending(item).at);
+        // Timeouts alone could mean a slow disk, and a loss alone could be random.
+        if self.settings.collapses && self.rto.is_backed_off() {
+            self.path.collapse();
+        }
+    }
+
+    /// Whether an item should have arrived by now.
+    pub fn is_overdue(&self, now: Nanos, item: u64) -> bool {
+        let sending = self.sending(item);
+        sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
+    }
+
+    /// So many bytes are overdue. The role counts them when a review of the path
+    /// [is due](super::Controller::is_review_due), which looks for a policer.
+    pub fn on_review(&mut self, now: Nanos, overdue: usize) {
+        self.path.review(now, overdue);
+    }
+}

@@ -1,0 +1,164 @@
+//! The retransmission timer of a [`Sender`], and the probes that follow a timeout.
+//!
+//! The timer runs while items are in flight. Progress never moves it, because that would cost each answer a
+//! timer. When it fires, the sender decides whether a timeout has really passed.
+
+use super::Sender;
+use super::rto::{PROBE_PACKETS, RESEND_LIMIT};
+use crate::protocol::{Nanos, Outbox};
+
+/// The items that a timeout repeats.
+pub type Probes = heapless::Vec<u64, PROBE_PACKETS>;
+
+/// What a role knows about a timeout.
+pub struct Timeout<'a> {
+    /// The oldest items that it waits for.
+    pub items: &'a [u64],
+    pub cause: TimeoutCause,
+    /// Bytes of the longest of them, or 0 if they cross no link.
+    pub length: usize,
+    /// How many copies of each probe cross the sender's link.
+    pub copies: usize,
+    /// Beside the probes, the role sends a single copy of the oldest item on another route.
+    pub tests_route: bool,
+}
+
+/// Why the answers may be missing.
+#[derive(Clone, Copy)]
+pub enum TimeoutCause {
+    /// The receiver lacks the items.
+    Loss,
+    /// The receiver has the items, and is slow or gone. The probes only ask for an answer, as earlier ones have
+    /// if the role `has_asked`.
+    Delay { has_asked: bool },
+    /// The items may be lost, or wait for a disk. A long stall has the time of the last progress.
+    Unknown { stalled_since: Option<Nanos> },
+}
+
+impl Sender {
+    /// The round trip of an answer, including the time that the receiver takes.
+    #[inline]
+    pub fn round_trip(&self) -> Nanos {
+        self.rto.round_trip()
+    }
+
+    /// How long to wait for an answer.
+    #[inline]
+    pub fn timeout(&self) -> Nanos {
+        self.rto.timeout()
+    }
+
+    /// No answer can come sooner than after this `delay`, so the timeout stays above it.
+    #[inline]
+    pub fn set_least_delay(&mut self, delay: Nanos) {
+        self.rto.set_path(delay);
+    }
+
+    /// A question that is no item has had no answer, so the timeout grows.
+    pub fn back_off(&mut self) {
+        self.rto.expired();
+    }
+
+    /// The role has got further, or asks somebody else, so the timeout shrinks to its usual length.
+    #[inline]
+    pub fn end_back_off(&mut self) {
+        self.rto.progress();
+    }
+
+    /// Whether answers must still show if a timeout came too early. Otherwise a role with a
+    /// [sliding timer](Sender::on_sliding_timer) need not find out their [progress](super::Progress).
+    #[inline]
+    pub fn doubts_timeout(&self) -> bool {
+        self.rto.is_watching()
+    }
+
+    #[inline]
+    pub fn is_timer_running(&self) -> bool {
+        self.waiting_since.is_some()
+    }
+
+    /// Starts the timer unless it runs. Returns whether it has started now.
+    #[inline]
+    pub fn start_timer(&mut self, now: Nanos, out: &mut Outbox) -> bool {
+        let starts = self.waiting_since.is_none();
+        if starts {
+            self.waiting_since = Some(now);
+            out.arm(self.settings.retransmit_timer, now + self.timeout());
+        }
+        starts
+    }
+
+    /// Ends the present wait, so that the next one gets a whole timeout.
+    #[inline]
+    pub fn reset_timer(&mut self) {
+        self.waiting_since = None;
+    }
+
+    /// The role has sent what it could. The timer runs for as long as any item `is_waiting`.
+    #[inline]
+    pub fn end_turn(&mut self, now: Nanos, is_waiting: bool, out: &mut Outbox) {
+        if is_waiting {
+            self.start_timer(now, out);
+        } else {
+            self.reset_timer();
+            out.disarm(self.settings.retransmit_timer);
+        }
+    }
+
+    /// The timer has fired. Returns whether that is a timeout. It is none if any answer since the last call has
+    /// brought progress.
+    pub fn on_timer(&mut self, now: Nanos, out: &Outbox) -> bool {
+        self.reset_timer();
+        let is_timeout = !core::mem::take(&mut self.has_progressed);
+        match is_timeout {
+            true => self.rto.probes(now, out.sequence()),
+            false => self.end_back_off(),
+        }
+        is_timeout
+    }
+
+    /// Like [`Sender::on_timer`], for a role that knows when it last made `progress`. The timeout counts from then.
+    pub fn on_sliding_timer(&mut self, now: Nanos, progress: Nanos, out: &mut Outbox) -> bool {
+        let Some(since) = self.waiting_since.map(|since| since.max(progress)) else { return false };
+        let due = since + self.timeout();
+        if now < due {
+            self.waiting_since = Some(since);
+            out.arm(self.settings.retransmit_timer, due);
+            return false;
+        }
+        self.waiting_since = None; // The end of the turn starts it again.
+        self.rto.probes(now, out.sequence());
+        true
+    }
+
+    /// Returns the probes for a timeout, which take turns among its items. They need not wait until the path
+    /// [is clear](Sender::is_clear).
+    pub fn choose_probes(&mut self, now: Nanos, timeout: Timeout<'_>) -> Probes {
+        let Timeout { items, cause, length, copies, tests_route } = timeout;
+        let oldest = items.first().map(|item| self.sending(*item));
+        let (is_loss, is_question) = match cause {
+            TimeoutCause::Loss => (true, false),
+            // Several packets only help against loss. While the cluster stalls, all its clients ask at once.
+            TimeoutCause::Delay { has_asked } => (false, has_asked || self.rto.is_backed_off()),
+            // With many copies, too few items are in flight for a later one to reveal the loss.
+            TimeoutCause::Unknown { .. } => (self.path.has_many_copies(), false),
+        };
+        if let Some(oldest) = oldest.filter(|_| is_loss) {
+            self.path.lost(now, oldest.at);
+        }
+        if let TimeoutCause::Unknown { stalled_since: Some(progress) } = cause {
+            self.path.note_stall(now, progress, length * copies);
+        }
+        // Where answers have lately been late and not lost, the copies of several probes would fill the queue.
+        let is_slow = self.path.has_many_copies() && self.rto.was_early();
+        let count = if is_question || is_slow { 1 } else { self.path.probes(length) };
+        let probes: Probes = items.iter().copied().cycle().take(count).collect();
+        self.rto.count_probe((probes.len() * copies + usize::from(tests_route)) * length);
+        // The arrival of a later item ends the back-off, but not the stall.
+        let times = oldest.map_or(0, |oldest| oldest.times.saturating_add(1 + u16::from(tests_route)));
+        if is_question && times >= RESEND_LIMIT {
+            self.rto.limit_probe_rate();
+        }
+        probes
+    }
+}
