@@ -162,7 +162,8 @@ impl Replica {
                 == Some(ShapeId(report.shape.get()).types())
             && self.rollout.highest_of(id) == Some(needs.identity.highest);
         let known = fields.peers.remove(&id);
-        if !is_same_release || fields.peers.len() == REPLICAS {
+        // A diverged replica makes no trial, and its state no longer counts.
+        if !is_same_release || !self.first_comparison.has_peer(id) || fields.peers.len() == REPLICAS {
             return;
         }
         let stranger = || Peer { since: now, heard: now, digests: VecDeque::new(), differences: [None; 2] };
