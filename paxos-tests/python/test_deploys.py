@@ -171,6 +171,47 @@ def test_two_replicas_that_differ_in_a_new_attribute_refuse_the_upgrade(cluster)
     assert queue.replica.status().version == 1
 
 
+@pytest.mark.parametrize(("name", "change"), [("puts", "self.puts = 0"), ("Job.rank", "job.rank = 1")])
+def test_a_replica_refuses_the_upgrade_if_only_its_peer_has_changed_a_new_field(cluster, name, change):
+    cluster.deploy(build((1, 1)), [2, 3])
+    hasty = build((1, 2), [SAFE["new attribute"], SAFE["new field"], [add("put", change)]])
+    first = cluster.start(2, hasty)
+    first.put.using(timeout=LONG)(99, hasty.Owner("ada"), hasty.Lane.SLOW)
+    cluster.running[3][1].show.using(timeout=LONG)()  # So the former release has applied that command.
+    second = cluster.start(3, hasty)
+    for queue in second, first:
+        with pytest.raises(paxos.Unsupported, match=f"new `{name}`\\."):
+            queue.replica.upgrade(2, LONG)
+        assert queue.replica.status().version == 1
+
+
+def test_a_dispute_about_an_old_attribute_does_not_hold_the_upgrade_back(cluster):
+    faulty = [add("put", "self.spare = hash(self)")]
+    old, new = build((1, 1), [faulty]), build((1, 2), [faulty, SAFE["new attribute"], SAFE["new field"]])
+    for queue in [cluster.start(id, old) for id in (2, 3)]:
+        queue.put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
+    for id in 2, 3:
+        queue = cluster.start(id, new)
+    until(lambda: queue.replica.status().agreement is paxos.Agreement.DISPUTED)
+    queue.replica.upgrade(2, LONG)
+    assert queue.replica.status().version == 2
+
+
+def test_a_canary_that_has_diverged_does_not_hold_the_upgrade_back(cluster):
+    cluster.deploy(old := build((1, 1)))
+    hasty = build((1, 2), [SAFE["new field"], [("if is_new: ", "")]])
+    canary = cluster.start(2, hasty)
+    canary.ping.using(timeout=LONG)()
+    cluster.running[3][1].put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
+    assert canary.replica.wait_failure(LONG).kind is paxos.FailureKind.DIVERGED
+    for id in 3, 4:
+        cluster.running[id][1].show.using(timeout=LONG)()
+        queue = cluster.start(id, hasty)
+    until(lambda: queue.replica.status().agreement is paxos.Agreement.AGREED)
+    queue.replica.upgrade(2, LONG)
+    assert queue.replica.status().version == 2
+
+
 def test_without_a_shape_the_log_tells_which_arguments_and_fields_are_new():
     old, new = (
         build((1, 1)),

@@ -54,9 +54,8 @@ pub use learner::{Learner, LearnerOptions};
 #[doc(hidden)]
 pub use machine::binding::Binding;
 pub(crate) use machine::hosted::{AnyMachine, Hosted};
-pub(crate) use machine::typed::ComparisonJob;
 #[doc(hidden)]
-pub use machine::typed::{DigestJob, DigestScope, TypedMachine};
+pub use machine::typed::{ComparisonJob, DigestJob, DigestScope, TypedMachine};
 pub use machine::{Snapshot, StateMachine};
 pub use members::{Member, MemberList, Members};
 pub use node::Node;

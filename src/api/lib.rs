@@ -67,8 +67,11 @@ pub use embed::{
 // For the bindings.
 #[doc(hidden)]
 pub use embed::{
-    Binding, DigestJob, DigestScope, Emission, Judgement, Origin, Recorded, Ruling, Shape, TypedMachine,
+    Binding, ComparisonJob, DigestJob, DigestScope, Emission, Judgement, Origin, Recorded, Ruling, Shape,
+    TypedMachine,
 };
+#[doc(hidden)]
+pub use paxos_core::replica::{StateDigests, whole_digest};
 // For `paxos node --http`.
 #[doc(hidden)]
 pub use embed::SharedNode;

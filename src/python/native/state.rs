@@ -8,15 +8,17 @@ mod digest;
 mod encoder;
 mod graph;
 mod hashes;
+mod new_fields;
 mod reader;
 mod tokens;
 
+pub use new_fields::NewField;
 pub use reader::read_state;
 
 use crate::{gate, lock};
 use graph::{Graph, ROOT};
 use hashes::{Hashes, Precision};
-use paxos::DigestJob;
+use paxos::{ComparisonJob, StateDigests};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::sync::{Arc, Mutex};
@@ -31,9 +33,13 @@ pub struct Pieces(Mutex<encoder::Encoder>);
 
 impl StateCopy {
     /// The job never needs the GIL.
-    pub fn digest_job(&self) -> DigestJob {
+    pub fn comparison_job(&self, fields: Arc<[NewField]>) -> ComparisonJob {
         let graph = self.0.clone();
-        Box::new(move || Ok(digest::digest(&graph)))
+        Box::new(move || {
+            let common = digest::digest(&graph);
+            let whole = (!fields.is_empty()).then(|| new_fields::digest(&graph, common, &fields));
+            Ok(StateDigests { common, whole })
+        })
     }
 }
 

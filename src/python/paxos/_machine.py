@@ -18,8 +18,6 @@ from ._values import Position, Value, to_bytes
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
-    from ._status import ReplicaStatus
-
 T = TypeVar("T")
 Apply = Callable[[Value], object]
 
@@ -159,9 +157,6 @@ class Adapter:
         adapter, so a machine that refers to its replica would live for ever."""
         self.is_whole = False
         self.machine = None
-
-    def check_upgrade(self, version: int, status: ReplicaStatus) -> None:
-        """Raises Unsupported if a replica with this status should not begin the upgrade."""
 
     def begin_batch(self) -> tuple[Apply, Apply]:
         """Takes the lock for a run of commands. The library calls the results itself, which saves each

@@ -30,6 +30,8 @@ from ._values import Value, to_bytes
 if TYPE_CHECKING:
     from typing_extensions import Buffer
 
+    from ._typed.state._state import NewField
+
 __all__ = ["Counterexample", "Fixture", "Step", "simulate"]
 
 M = TypeVar("M", bound=StateMachine)
@@ -201,7 +203,7 @@ class _RecordingAdapter(_KitAdapter, ServiceAdapter):
         self._record("set_version", version)
         super().set_version(version)
 
-    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> int:
+    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> tuple[int, list[NewField]]:
         self._record("set_recorded_shape", has_shapes, None)
         return super().set_recorded_shape(has_shapes, shape)
 

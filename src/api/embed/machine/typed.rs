@@ -39,10 +39,10 @@ pub trait TypedMachine: StateMachine {
         None
     }
 
-    /// Like [`TypedMachine::digest_job`], and the job also hashes the whole copy if there are new fields. With a
-    /// `trial` it upgrades the copy to that version in between.
+    /// Like [`TypedMachine::digest_job`], and the job also computes the whole digest if there are new fields.
+    /// With a `trial`, that digest must ignore what the upgrade to that version overwrites.
     fn comparison_job(&self, _trial: Option<u32>) -> Option<ComparisonJob> {
-        self.digest_job().map(without_new_fields)
+        None
     }
 }
 
@@ -60,7 +60,3 @@ pub type DigestJob = Box<dyn FnOnce() -> io::Result<u64> + Send>;
 
 /// Computes all digests of a copy that replicas compare.
 pub type ComparisonJob = Box<dyn FnOnce() -> io::Result<StateDigests> + Send>;
-
-fn without_new_fields(job: DigestJob) -> ComparisonJob {
-    Box::new(|| Ok(StateDigests { common: job()?, whole: None }))
-}

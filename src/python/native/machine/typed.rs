@@ -4,9 +4,9 @@ use super::Machine;
 use crate::events::Emitter;
 use crate::lock;
 use crate::shape;
-use crate::state::StateCopy;
+use crate::state::{NewField, StateCopy};
 use crate::timers::Access;
-use paxos::{DigestJob, DigestScope, Emission, Recorded, Shape, TypedMachine, Value};
+use paxos::{ComparisonJob, DigestJob, DigestScope, Emission, Recorded, Shape, TypedMachine, Value};
 use pyo3::prelude::*;
 use std::sync::{Arc, Mutex};
 use std::{io, mem};
@@ -16,6 +16,8 @@ pub struct ServiceParts {
     shape: Option<Arc<Shape>>,
     event_bytes: Option<usize>,
     emitted: Arc<Mutex<Vec<Emission>>>,
+    /// The new fields under the recorded shape.
+    new_fields: Arc<[NewField]>,
 }
 
 impl ServiceParts {
@@ -24,6 +26,7 @@ impl ServiceParts {
             shape: adapter.getattr("shape")?.extract::<Option<_>>()?.map(shape::parse).transpose()?,
             event_bytes: adapter.getattr("event_bytes")?.extract()?,
             emitted: Arc::clone(&adapter.getattr("emitter")?.cast::<Emitter>()?.get().0),
+            new_fields: Arc::default(),
         })
     }
 }
@@ -39,11 +42,16 @@ impl TypedMachine for Machine {
             Recorded::Unknown => (true, None),
             Recorded::Shape(shape) => (true, Some(shape)),
         };
-        let scheme = self.call_or_end(Access::Read, |adapter| {
-            let scheme = adapter.call_method1("set_recorded_shape", arguments).and_then(|one| one.extract());
-            Ok(scheme.map_err(|error| error.value(adapter.py()).to_string()))
+        let (scheme, fields): (u64, Vec<_>) = self.call_or_end(Access::Read, |adapter| {
+            let scope = adapter.call_method1("set_recorded_shape", arguments).and_then(|one| one.extract());
+            Ok(scope.map_err(|error| error.value(adapter.py()).to_string()))
         })?;
-        Ok(DigestScope { scheme, new_fields: Vec::new() })
+        let fields: Arc<[NewField]> = fields.into_iter().map(NewField::new).collect();
+        let new_fields = fields.iter().map(|field| field.path.clone()).collect();
+        if let Some(service) = &mut self.service {
+            service.new_fields = fields;
+        }
+        Ok(DigestScope { scheme, new_fields })
     }
 
     fn apply_judged(&mut self, command: &Value<'_>, reply: &mut Vec<u8>) {
@@ -59,12 +67,19 @@ impl TypedMachine for Machine {
     }
 
     fn digest_job(&self) -> Option<DigestJob> {
+        let job = self.comparison_job(None)?;
+        Some(Box::new(|| Ok(job()?.common)))
+    }
+
+    /// A trial needs no upgrade, because every copy lacks the new fields that `on_upgrade` overwrites.
+    fn comparison_job(&self, _trial: Option<u32>) -> Option<ComparisonJob> {
+        let new_fields = Arc::clone(&self.service.as_ref()?.new_fields);
         let start = |adapter: &Bound<'_, PyAny>| {
             Ok(match adapter.call_method0("start_digest") {
-                Ok(copy) => copy.cast::<StateCopy>().ok().map(|copy| copy.get().digest_job()),
+                Ok(copy) => copy.cast::<StateCopy>().ok().map(|copy| copy.get().comparison_job(new_fields)),
                 Err(error) => {
                     let error = io::Error::other(error.to_string());
-                    Some(Box::new(|| Err(error)) as DigestJob)
+                    Some(Box::new(|| Err(error)) as ComparisonJob)
                 }
             })
         };

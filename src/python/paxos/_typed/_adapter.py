@@ -8,10 +8,8 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from paxos import _native
-from paxos._errors import Unsupported
 from paxos._logging import logger
 from paxos._machine import CHUNK, Adapter, Apply, StateMachine, overrides, refuse_deferred
-from paxos._status import Agreement, ReplicaStatus
 
 from . import _reads
 from ._commands import Command, Method, split
@@ -22,6 +20,7 @@ from .reflection import _models
 if TYPE_CHECKING:
     from ._door import Judgement
     from ._service import Service
+    from .state._state import NewField
 
 T = TypeVar("T")
 
@@ -73,30 +72,19 @@ class ServiceAdapter(Adapter):
         super().release()
         _reads.guarded.pop(id(self), None)
 
-    def check_upgrade(self, version: int, status: ReplicaStatus) -> None:
-        """Keeps the rollback possible if a new attribute explains a dispute. Other disputes may be as old as
-        the program, so they hold nothing back."""
-        keeper = getattr(self.machine, "_keeper_", None)  # The replica may have ended.
-        is_disputed = status.agreement is Agreement.DISPUTED
-        if keeper and keeper.changed_early and is_disputed and status.version < version:
-            raise Unsupported(
-                f"the replicas differ, and the new attribute `{min(keeper.changed_early)}` has changed "
-                "before the upgrade. Roll the release back, or deploy one whose `on_upgrade` sets each new "
-                "attribute"
-            )
-
     def begin_batch(self) -> tuple[Apply, Apply]:
         apply = self.machine.apply
         appliers = apply, self.machine._apply_judged_ if self.shape else apply
         self.lock.acquire()
         return appliers
 
-    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> int:
-        """Returns the scheme of the digests from now on. An exception refuses the shape."""
+    def set_recorded_shape(self, has_shapes: bool, shape: str | None) -> tuple[int, list[NewField]]:
+        """Returns the scheme of the digests from now on, and the new fields that replicas compare before the
+        upgrade. An exception refuses the shape."""
         with self.lock:
             service: Service = self.machine
             service._keeper_.set_recorded(has_shapes, shape)
-            return service._keeper_.digest_scheme(service)
+            return service._keeper_.digest_scheme(service), service._keeper_.list_new_fields(service)
 
     def start_digest(self) -> _native.StateCopy | None:
         """Copies the state, which another thread then hashes. After None, the library asks digest(). An

@@ -18,6 +18,7 @@ from ._door import Door
 from ._legacy import SeenArguments
 from ._release import Release
 from .conversion._messages import Rules
+from .reflection._classes import is_enum
 from .state import _state, _state_shape
 
 if TYPE_CHECKING:
@@ -56,8 +57,8 @@ class Keeper:
         self._recorded: _state_shape.Description | None = None
         self._added: set[str] = set()
         """The fields that a snapshot lacked. Without a recorded shape, nothing else tells what is new."""
-        self.changed_early: set[str] = set()
-        """The new attributes that have changed before the upgrade."""
+        self._changed_early: set[str] = set()
+        """The new attributes that have changed before the upgrade. Each gets one warning."""
         self._whole = _state.Schema(release.classes)
         initial = {} if "snapshot" in release.overridden else self.attributes(service)
         self._initial, self._initial_prints = _state.write(initial, self._whole), self.fingerprints(initial)
@@ -105,6 +106,18 @@ class Keeper:
             return 0
         release = f"{service.service_versions} {self.shape}"
         return int.from_bytes(hashlib.sha256(release.encode()).digest()[:8], "big")
+
+    def list_new_fields(self, service: Service) -> list[_state.NewField]:
+        """Returns the fields that hold the upgrade back if replicas differ in them. A service with its own
+        digest() has none, because its replicas may differ by design."""
+        release = self.release
+        if self._recorded is None or not service._awaits_upgrade() or "digest" in release.overridden:
+            return []
+        paths = set(_state_shape.additions(self._recorded, release.state)) - {*self._schema(service).dropped}
+        attributes = {path for path in paths if "initial" in release.state[path]}
+        records = [name for name, kind in release.classes.items() if not is_enum(kind)]
+        fields = {path for path in paths if path.rpartition(".")[0] in records}
+        return [_state.locate_field(path) for path in sorted(attributes | fields)]
 
     def copy_for_digest(self, service: Service) -> _native.StateCopy:
         schema = dataclasses.replace(self._schema(service), is_for_digest=True)
@@ -216,8 +229,8 @@ class Keeper:
         for name in [name for name in stored if name in schema.new and name in self._initial_prints]:
             if self.fingerprints({name: stored[name]})[name][0] == self._initial_prints[name][0]:
                 del stored[name]
-            elif name not in self.changed_early and service._awaits_upgrade():
-                self.changed_early.add(name)
+            elif name not in self._changed_early and service._awaits_upgrade():
+                self._changed_early.add(name)
                 logger.warning(
                     "the new attribute `%s` has changed before the upgrade, so this replica differs from "
                     "those of the former release; check service_version before you change it",

@@ -62,6 +62,20 @@ class _AllFields:
 ALL_FIELDS = _AllFields()
 
 
+class NewField(NamedTuple):
+    """Tells native/state/new_fields.rs where a copy of the state holds a field."""
+
+    path: str
+    name: str
+    opening: str | None
+    """The text that begins each record with this field. None: it is an attribute of the service."""
+
+
+def locate_field(path: str) -> NewField:
+    kind, _, name = path.rpartition(".")
+    return NewField(path, name, _tagged("record", Body.FIELDS, True, kind).opening if kind else None)
+
+
 def capture(attributes: dict[str, Any], forms: Forms) -> _native.StateCopy:
     # Python makes an object's __dict__ on first use, and so many new objects would start full collections.
     collects = gc.isenabled()
