@@ -1,9 +1,10 @@
 //! How a client makes sure that its id is its own, before it replaces the latest session.
 
-use super::super::safety::identity::IdentityCheck;
-use super::super::{Nanos, Outbox, Setup, Stop};
+use super::session::OwnSession;
 use super::{Client, HEARTBEAT, SETTLE, SETTLE_TIME};
 use crate::protocol::guest::attendance::Attendance;
+use crate::protocol::safety::identity::IdentityCheck;
+use crate::protocol::{Nanos, Outbox, Setup, Stop};
 use core::net::SocketAddr;
 use wire::{Admission, traits};
 
@@ -34,10 +35,9 @@ impl Client {
         self.identity = IdentityCheck::new(&setup);
         self.identity.yields_id = true;
         self.attendance = Attendance::new(&setup, self.attendance.traits);
-        self.session = setup.me.incarnation | AUTO_MARK;
-        (self.knows_latest, self.leader, self.log_id) = (false, None, 0);
+        self.session = OwnSession::new(setup.me.incarnation | AUTO_MARK);
+        self.leader.forget();
         self.sender.reset_timer();
-        self.first_answer = None;
         self.sender.end_back_off();
         self.setup = setup;
     }
@@ -47,16 +47,44 @@ impl Client {
         out.arm(HEARTBEAT, next);
     }
 
-    /// The leader at this address has named the latest session of the id. Returns whether to go on.
-    pub(super) fn takes_id(&mut self, now: Nanos, leader: SocketAddr, latest: u64, out: &mut Outbox) -> bool {
+    /// Lets the next turn ask for the latest session without waiting for a timeout, if the client still asks.
+    pub(super) fn ask_at_once(&mut self) {
+        if !self.session.is_open() {
+            self.sender.reset_timer();
+        }
+    }
+
+    /// The leader at this address has named the `latest` session of the id. Returns whether the client's own
+    /// session is open now.
+    #[cold]
+    pub(super) fn open_session(
+        &mut self,
+        now: Nanos,
+        leader: SocketAddr,
+        latest: u64,
+        out: &mut Outbox,
+    ) -> bool {
+        if !self.takes_id(now, leader, latest, out) {
+            return false;
+        }
+        self.sender.reset_timer();
+        let has_number = self.session.open(latest);
+        if !has_number {
+            out.stop(Stop::Superseded);
+        }
+        has_number
+    }
+
+    /// Whether the client may replace that session.
+    fn takes_id(&mut self, now: Nanos, leader: SocketAddr, latest: u64, out: &mut Outbox) -> bool {
         if self.attendance.is_pending {
             return false; // the answer was for the holder
         }
         // Until this client is admitted, the answer may be for another one that drew the same id.
-        if self.is_auto() && self.attendance.awaits_admission(now, *self.first_answer.get_or_insert(now)) {
+        if self.is_auto() && self.attendance.awaits_admission(now, self.session.note_answer(now)) {
             return false;
         }
-        let is_reusable = latest == 0 || latest & AUTO_MARK == AUTO_MARK && latest < self.session;
+        let is_reusable = latest == 0 || latest & AUTO_MARK == AUTO_MARK && latest < self.session.number();
         if self.is_auto() && !self.settled && !is_reusable {
             out.stop(Stop::SameId { at: leader });
             return false;

@@ -1,89 +1,107 @@
-//! How a client sends its entries: for the first time, and again.
+//! How a client sends its entries: for the first time, after a loss, and after a timeout.
 
-use super::super::outbox::{Outbox, To};
-use super::{Client, DETOUR_TIME, DIRECT_FAILURES, FIRST_CREDIT, FRONT, Nanos};
+use super::{Client, Nanos};
+use crate::limits::LEADER_BACKLOG;
 use crate::protocol::transport::flow::cost;
 use crate::protocol::transport::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use crate::protocol::transport::sending::{ItemFate, Probes, Timeout, TimeoutCause};
-use wire::{BEYOND_BITS, HEADER_LEN, Role, Submit};
+use crate::protocol::{Outbox, To};
+use wire::{BEYOND_BITS, HEADER_LEN};
 
 /// The client backs off after it has sent an entry this often. The leader is then refusing it, not losing it.
 const PROMPT_SENDS: u16 = 24;
-/// After eight timeouts the leader in the client's own node may be cut off, so the others are asked too.
+/// How often an entry goes only to the leader in the client's own node. After eight timeouts that leader may be
+/// cut off, so the others are asked too.
 const SIBLING_SENDS: u16 = 8 * PROBE_PACKETS as u16;
 
 impl Client {
-    /// The cost of the entries that are on the way to the leader, as far as the client knows.
+    /// Tells the sender how long an answer of the leader takes at least.
     #[inline]
-    pub(super) fn in_flight(&self) -> u64 {
-        let first = self.decided_until.max(self.ack.received_until.get());
-        (first..self.sent_until)
-            .filter(|number| !self.ack.has(*number))
-            .map(|number| cost(self.slots[self.slot(number)].length + HEADER_LEN))
-            .sum()
+    pub(super) fn adapt_timeout(&mut self, out: &Outbox) {
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.path().answer_delay() };
+        self.sender.set_least_delay(out.host().round_trips.through_leader().max(queued));
     }
 
-    /// Tells the sender how much the leader still lacks, although it should have arrived by now.
-    #[cold]
-    pub(super) fn review_path(&mut self, now: Nanos) {
-        let overdue = (self.decided_until..self.sent_until)
-            .filter(|number| !self.ack.has(*number) && self.sender.is_overdue(now, *number))
-            .map(|number| FRONT + self.slots[self.slot(number)].length)
-            .sum();
-        self.sender.on_review(now, overdue);
-    }
-
-    /// Sends an entry straight to the leader, unless that path is in doubt.
-    fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
-        // Behind a policer the timeouts were no sign of a blocked path, and a detour would add copies.
-        let is_blocked = self.direct_failures >= DIRECT_FAILURES
-            && now < self.detour_ends
-            && !self.sender.path().is_policed();
-        let to = match self.direct {
-            Some(leader) if !self.is_overdue && !is_blocked => To::Peer(leader),
-            _ => {
-                self.detoured_until = out.sequence() + 1;
-                To::Group(Role::Proposer)
-            }
-        };
-        self.send_to(now, number, to, out);
-    }
-
+    /// Sends the entries that are lost, and then new ones.
     #[inline]
-    fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
-        let slot = &self.slots[self.slot(number)];
-        let length = (!out.host().is_loopback && !out.is_sibling(to)).then_some(FRONT + slot.length);
-        let again = self.sender.on_sent(now, number, out.sequence(), length);
-        out.count_repeats(u64::from(again));
-        let body = Submit { ends: slot.ends.into(), ..Submit::new(self.session, number) };
-        let (place, end) = (slot.place as usize, FRONT + slot.length);
-        let packet = &mut self.bytes[place..][..end + self.setup.layout.trailer];
-        if again || packet.len() > self.setup.layout.packet && !out.is_sibling(to) {
-            out.send_spanning(to, 0, &body, &packet[FRONT..end]); // perhaps more than once in this turn
-        } else {
-            out.send_in_place(to, 0, &body, (packet, place));
+    pub(super) fn send_entries(&mut self, now: Nanos, out: &mut Outbox) {
+        if self.sender.path().is_review_due(now) {
+            self.review_path(now);
+        }
+        self.send_missed(now, out);
+        self.send_new(now, out);
+    }
+
+    /// The retransmission timer has fired.
+    pub(super) fn on_retransmit_timer(&mut self, now: Nanos, out: &mut Outbox) {
+        if !self.session.is_open() {
+            self.sender.back_off();
+            self.ask_at_once();
+        } else if self.sender.on_timer(now, out) {
+            self.probe(now, out);
         }
     }
 
-    /// Whether the leader wants nothing more until it has decided some of this client's entries.
-    #[inline]
-    pub(super) fn is_paused(&self) -> bool {
-        self.ack.credit == 0 && self.leader.is_some() && self.decided_until < self.sent_until
+    /// Nothing has got through for a whole timeout, so the client repeats its oldest entries.
+    pub(super) fn probe(&mut self, now: Nanos, out: &mut Outbox) {
+        let mut items: Probes = self.lacking(self.decided_until()).take(PROBE_PACKETS).collect();
+        // If the leader has everything, its disks are slow or it is gone. The path is fine.
+        let may_be_lost = !items.is_empty();
+        if items.is_empty() && self.has_entries_in_flight() {
+            // Everything has come, but the client does not hear that it is decided. It asks
+            // by sending the first entry again.
+            let _ = items.push(self.decided_until());
+        }
+        let was_answered = self.route.on_timeout();
+        let Some(&first) = items.first() else { return };
+        let times = self.sender.sending(first).times;
+        // A leader in this node loses nothing, and answers at once unless it has stepped down.
+        let asks_sibling = was_answered && times < SIBLING_SENDS;
+        if let Some(sibling) = self.route.leader().filter(|leader| asks_sibling && out.is_sibling(*leader)) {
+            let cause =
+                if may_be_lost { TimeoutCause::Loss } else { TimeoutCause::Unknown { stalled_since: None } };
+            let timeout = Timeout { items: &items, cause, length: 0, copies: 1, tests_route: false };
+            for number in self.sender.choose_probes(now, timeout) {
+                self.send_to(now, number, sibling, out);
+            }
+            return;
+        }
+        let tested = self.route.on_probes(now, was_answered && may_be_lost);
+        let on_link = items.iter().filter(|_| !out.host().is_loopback);
+        let timeout = Timeout {
+            items: &items,
+            cause: match may_be_lost {
+                true => TimeoutCause::Loss,
+                false => TimeoutCause::Delay { has_asked: was_answered && times > 1 },
+            },
+            length: on_link.map(|number| self.entries.packet_length(*number)).max().unwrap_or(0),
+            copies: out.host().proposer_copies,
+            tests_route: tested.is_some(),
+        };
+        for number in self.sender.choose_probes(now, timeout) {
+            self.send(now, number, out);
+        }
+        if let Some(leader) = tested {
+            self.send_to(now, first, leader, out);
+        }
     }
 
-    pub(super) fn send_new(&mut self, now: Nanos, out: &mut Outbox) {
-        let credit = match self.leader {
-            Some(_) => u64::from(self.ack.credit.get()),
-            None => FIRST_CREDIT * cost(self.setup.layout.packet),
-        };
-        let mut in_flight = self.in_flight();
+    /// Whether entries were sent to the present leader that are not decided.
+    #[inline]
+    pub(super) fn has_entries_in_flight(&self) -> bool {
+        self.sent_until > self.decided_until()
+    }
+
+    /// Sends the entries that are closed, as far as the leader's credit and the path allow.
+    fn send_new(&mut self, now: Nanos, out: &mut Outbox) {
+        let (first, credit) = (self.received_until(), self.leader.credit(self.setup.layout.packet));
+        let mut in_flight: u64 = self.lacking(first).map(|number| self.price(number)).sum();
         if in_flight == 0 {
             self.sender.on_drained();
         }
-        // An ack can tell of no entries beyond that.
-        let reach = self.ack.received_until.get().max(self.decided_until) + BEYOND_BITS as u64;
-        while self.sent_until < self.closed_until.min(reach) {
-            let price = cost(self.slots[self.slot(self.sent_until)].length + HEADER_LEN);
+        let reach = first + BEYOND_BITS as u64; // An ack can tell of no entries beyond that.
+        while self.sent_until < self.entries.closed_until().min(reach) {
+            let price = self.price(self.sent_until);
             if in_flight > 0 && in_flight + price > credit
                 || self.is_paused()
                 || !self.sender.is_clear(now, out)
@@ -96,56 +114,11 @@ impl Client {
         }
     }
 
-    /// Nothing has got through for a whole timeout, so the client repeats its oldest entries.
-    pub(super) fn probe(&mut self, now: Nanos, out: &mut Outbox) {
-        let lacking = (self.decided_until..self.sent_until).filter(|number| !self.ack.has(*number));
-        let mut items: Probes = lacking.take(PROBE_PACKETS).collect();
-        // If the leader has everything, its disks are slow or it is gone. The path is fine.
-        let may_be_lost = !items.is_empty();
-        if items.is_empty() && self.sent_until > self.decided_until {
-            // Everything has come, but the client does not hear that it is decided. It asks
-            // by sending the first entry again.
-            let _ = items.push(self.decided_until);
-        }
-        let was_answered = !core::mem::replace(&mut self.is_overdue, true);
-        let (Some(&first), leader) = (items.first(), self.direct.map(To::Peer)) else { return };
-        let times = self.sender.sending(first).times;
-        // A leader in this node loses nothing, and answers at once unless it has stepped down.
-        let sibling =
-            leader.filter(|leader| was_answered && times < SIBLING_SENDS && out.is_sibling(*leader));
-        self.direct_failures +=
-            u32::from(sibling.is_none() && leader.is_some() && was_answered && may_be_lost);
-        // A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The
-        // answer to one last direct packet tells them apart.
-        let tested = leader.filter(|_| sibling.is_none() && self.direct_failures >= DIRECT_FAILURES);
-        let cause = match (may_be_lost, sibling) {
-            (true, _) => TimeoutCause::Loss,
-            (false, Some(_)) => TimeoutCause::Unknown { stalled_since: None },
-            (false, None) => TimeoutCause::Delay { has_asked: was_answered && times > 1 },
-        };
-        let on_link = items.iter().filter(|_| sibling.is_none() && !out.host().is_loopback);
-        let length = on_link.map(|number| FRONT + self.slots[self.slot(*number)].length).max().unwrap_or(0);
-        let (copies, tests_route) = (out.host().proposer_copies, tested.is_some());
-        for number in
-            self.sender.choose_probes(now, Timeout { items: &items, cause, length, copies, tests_route })
-        {
-            match sibling {
-                Some(sibling) => self.send_to(now, number, sibling, out),
-                None => self.send(now, number, out),
-            }
-        }
-        if let Some(leader) = tested {
-            self.detour_ends = now + DETOUR_TIME;
-            self.send_to(now, first, leader, out);
-        }
-    }
-
     /// Sends again at once what was lost on the way to the leader: it has not come, though packets
     /// that left later were heard.
-    pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
-        let first = self.decided_until.max(self.ack.received_until.get());
-        for number in first..self.sent_until {
-            let sending = match self.sender.judge(now, number, self.ack.heard_until(), out) {
+    fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
+        for number in self.received_until()..self.sent_until {
+            let sending = match self.sender.judge(now, number, self.leader.heard_until(), out) {
                 ItemFate::Lost(sending) => sending,
                 ItemFate::InFlight => break,
                 ItemFate::Repeated => continue,
@@ -154,7 +127,7 @@ impl Client {
             let waited = now.saturating_sub(sending.at) > self.sender.round_trip() << doublings;
             // A policer explains the many sendings, and its pace already bounds the next ones.
             let is_due = sending.times < RESEND_LIMIT || waited || self.sender.path().is_policed();
-            if !self.ack.has(number) && is_due {
+            if !self.leader.has(number) && is_due {
                 self.sender.on_loss(now, number);
                 if !self.sender.is_clear(now, out) {
                     return;
@@ -162,5 +135,53 @@ impl Client {
                 self.send(now, number, out);
             }
         }
+    }
+
+    /// Tells the sender how much the leader still lacks, although it should have arrived by now.
+    #[cold]
+    fn review_path(&mut self, now: Nanos) {
+        let overdue =
+            self.lacking(self.decided_until()).filter(|number| self.sender.is_overdue(now, *number));
+        let bytes = overdue.map(|number| self.entries.packet_length(number)).sum();
+        self.sender.on_review(now, bytes);
+    }
+
+    /// Sends an entry on the present route.
+    fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
+        let to = self.route.choose(now, self.sender.path().is_policed(), out);
+        self.send_to(now, number, to, out);
+    }
+
+    #[inline]
+    fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
+        let length =
+            (!out.host().is_loopback && !out.is_sibling(to)).then(|| self.entries.packet_length(number));
+        let again = self.sender.on_sent(now, number, out.sequence(), length);
+        out.count_repeats(u64::from(again));
+        self.entries.send(self.session.number(), number, to, again, out);
+    }
+
+    /// The first entry that the leader may lack.
+    #[inline]
+    fn received_until(&self) -> u64 {
+        self.decided_until().max(self.leader.received_until())
+    }
+
+    /// The entries from `first` on that were sent, and that the leader lacks as far as the client knows.
+    #[inline]
+    fn lacking(&self, first: u64) -> impl Iterator<Item = u64> {
+        (first..self.sent_until).filter(|number| !self.leader.has(*number))
+    }
+
+    /// What an entry takes of the leader's credit.
+    #[inline]
+    fn price(&self, number: u64) -> u64 {
+        cost(self.entries.length(number) + HEADER_LEN)
+    }
+
+    /// Whether the leader wants nothing more until it has decided some of this client's entries.
+    #[inline]
+    fn is_paused(&self) -> bool {
+        self.leader.refuses_entries() && self.has_entries_in_flight()
     }
 }

@@ -7,11 +7,12 @@ mod values;
 
 use super::*;
 use crate::limits::{PIPELINE, VALUE_MAX};
+use crate::protocol::To;
 use crate::protocol::tests::{Driver, LAYOUT, LOG, setup};
 use crate::protocol::transport::flow::cost;
 use crate::protocol::transport::sending::rto::{PROBE_PACKETS, REORDER_THRESHOLD, RESEND_LIMIT};
-use wire::{Ack, BEYOND_BITS, Body, Entry, ProcessId};
-use zerocopy::IntoBytes;
+use wire::{Ack, AckRecord, BEYOND_BITS, Body, Entry, ProcessId};
+use zerocopy::{FromZeros, IntoBytes};
 
 const ROOM: usize = LAYOUT.entry_room();
 const PLENTY: u32 = 1_000_000;
@@ -26,7 +27,7 @@ impl Bench {
     /// One that was told already that no session is later than its own.
     fn told() -> Bench {
         let mut bench = Bench::unanswered();
-        bench.role.knows_latest = true;
+        bench.role.session.open(0);
         bench
     }
 
@@ -403,7 +404,7 @@ fn a_new_client_submits_nothing_before_an_earlier_one_with_its_id_could_answer()
     client.start(0, &mut out);
     out.sent();
     client.offer(b"value\n");
-    client.knows_latest = true;
+    client.session.open(0);
     client.turn(MS, &mut out);
     assert_eq!(out.len(), 0);
     client.timer(super::SETTLE_TIME, super::SETTLE, &mut out);
@@ -424,11 +425,11 @@ fn a_mark_is_an_entry_that_has_not_left_yet() {
     bench.ack(ballot(2, 2), 0, 0, PLENTY); // a new leader, which gets everything again
     assert_eq!(bench.numbers(), [0, 1, 2]);
     assert_eq!(bench.role.mark(), Some(3), "what has left before may be in the order already");
-    while !bench.role.is_full() {
+    while !bench.role.entries.is_full() {
         bench.role.offer(&[b'v'; ROOM]);
     }
-    bench.role.sent_until = bench.role.closed_until;
-    for number in 0..bench.role.closed_until {
+    bench.role.sent_until = bench.role.entries.closed_until();
+    for number in 0..bench.role.entries.closed_until() {
         bench.role.sender.on_sent(0, number, number, None);
     }
     assert_eq!(bench.role.mark(), None);
@@ -458,13 +459,17 @@ fn where_there_is_room_for_a_value_it_is_taken_whole() {
             assert_eq!(client.offer_value(&value), length + 1);
             taken += 1;
         }
-        assert!(taken * (length + 3) > (client.slots.len() - 2) * (ROOM - 4) - length, "{length}: {taken}");
+        assert!(
+            taken * (length + 3) > (client.entries.capacity() - 2) * (ROOM - 4) - length,
+            "{length}: {taken}"
+        );
     }
 }
 
 /// The bytes of the entries that are not decided, and how many values end in them.
 fn undecided(client: &Client) -> (Vec<u8>, usize) {
-    let entries = (client.decided_until..client.closed_until).map(|number| client.entry(number));
+    let entries =
+        (client.decided_until()..client.entries.closed_until()).map(|number| client.entries.entry(number));
     let ends = |entry: &Entry<'_>| entry.values().count();
     entries.fold((Vec::new(), 0), |(bytes, values), entry| {
         ([&bytes, entry.bytes()].concat(), values + ends(&entry))
@@ -487,11 +492,11 @@ fn what_is_not_decided_goes_over_to_a_cluster_with_other_packets() {
         let before = undecided(&bench.role);
         assert_eq!(next.progress(), ClientProgress { offered: 4, decided: 1 });
         assert_eq!(next.offer(b" a value\n"), 9);
-        next.close_entry();
+        next.flush();
         let (bytes, values) = undecided(&next);
         assert!(bytes == [&before.0[..], b" a value\n"].concat(), "packets of {packet} bytes");
         assert_eq!((before.1, values), (3, 4));
-        assert_eq!((next.session, next.moves()), (bench.role.session, 1));
+        assert_eq!((next.session(), next.moves()), (bench.role.session(), 1));
     }
 }
 

@@ -16,6 +16,7 @@
 //! | [`continuity`] | a learner never appends another history to its own |
 //! | [`deliver`] | which lines the decided entries make |
 //! | [`digest`] | how two processes compare what they know decided |
+//! | [`entry_ring`] | a client never changes an entry that it has sent |
 //! | [`epochs`] | how the voters change inside one log |
 //! | [`identity`] | whose packets count: those of the same configuration |
 //! | [`learned_log`] | what a learner delivers, and in which order |
@@ -60,8 +61,7 @@
 //!   that are getting its packets.
 //! - Roles hand in only packets that [`identity`] and [`log_follower`] have admitted, each with its
 //!   sender's own index among the acceptors. They start anew in a new log, and stop at a conflict.
-//! - Within one cluster a client never changes an entry that it has sent, and forgets only decided
-//!   ones: see [`super::client`].
+//! - A [client](super::client) lets its [`entry_ring`] forget only entries that a leader has called decided.
 //! - A replica's request names only reads that have begun, and it answers them from a state that holds all
 //!   delivered values.
 //! - `paxos migrate` begins the new log only after the old one has ended, and with its final state.
@@ -74,6 +74,7 @@ pub mod checkpoint;
 pub mod continuity;
 pub mod deliver;
 pub mod digest;
+pub mod entry_ring;
 pub mod epochs;
 pub mod identity;
 pub mod learned_log;

@@ -12,7 +12,7 @@ impl Bench {
         bench.offers(1, 10);
         bench.submits();
         bench.ack(ballot(1, 1), 1, 1, PLENTY);
-        bench.role.allow_long_entries(Some(bench.role.log_id));
+        bench.role.allow_long_entries(Some(bench.role.leader.log_id()));
         bench.offers(entries, ROOM);
         bench.submits();
         bench
@@ -20,9 +20,9 @@ impl Bench {
 
     /// How long the next full entry is.
     fn next_length(&mut self) -> usize {
-        let number = self.role.closed_until;
+        let number = self.role.entries.closed_until();
         self.offers(1, 2 * LONG);
-        self.role.entry(number).piece.len()
+        self.role.entries.entry(number).piece.len()
     }
 }
 
@@ -41,7 +41,7 @@ fn entries_are_long_only_under_load_and_while_the_leader_of_their_log_welcomes_t
 #[test]
 fn no_entry_is_long_before_the_client_is_bound_to_a_log() {
     let mut bench = Bench::led();
-    bench.role.allow_long_entries(Some(bench.role.log_id));
+    bench.role.allow_long_entries(Some(bench.role.leader.log_id()));
     bench.offers(2 * LONG_ENTRY_BACKLOG, ROOM);
     bench.submits();
     assert_eq!(bench.next_length(), ROOM);
@@ -50,17 +50,21 @@ fn no_entry_is_long_before_the_client_is_bound_to_a_log() {
 #[test]
 fn a_value_that_outgrows_the_long_entries_goes_on_in_short_ones_and_moves_whole() {
     let mut bench = Bench::loaded(LONG_ENTRY_BACKLOG);
-    let (first, longs) = (bench.role.closed_until, bench.role.slots.len() / 4);
+    let (first, longs) = (bench.role.entries.closed_until(), bench.role.entries.capacity() / 4);
     let value: Vec<u8> = (0..longs * LONG + 5 * ROOM).map(|at| b'a' + (at % 23) as u8).collect();
     assert_eq!(bench.role.offer(&value), value.len());
     assert!(!bench.role.has_room_for(1) && !bench.role.has_much_room(), "callers wait for long entries");
     let bytes = |client: &Client| -> Vec<u8> {
-        (first..client.closed_until).flat_map(|number| client.entry(number).bytes().to_vec()).collect()
+        (first..client.entries.closed_until())
+            .flat_map(|number| client.entries.entry(number).bytes().to_vec())
+            .collect()
     };
-    assert_eq!(bench.role.closed_until - first, longs as u64 + 5);
+    assert_eq!(bench.role.entries.closed_until() - first, longs as u64 + 5);
     assert!(bytes(&bench.role) == value);
     let mut moved = bench.role.in_successor(setup(Role::Client, 1, 9));
-    moved.close_entry();
+    moved.flush();
     assert!(bytes(&moved).ends_with(&value));
-    assert!((first..moved.closed_until).all(|number| moved.entry(number).piece.len() <= ROOM));
+    assert!(
+        (first..moved.entries.closed_until()).all(|number| moved.entries.entry(number).piece.len() <= ROOM)
+    );
 }

@@ -1,5 +1,6 @@
 //! When a client addresses its leader, and when all proposers.
 
+use super::super::route::{DETOUR_TIME, DIRECT_FAILURES};
 use super::*;
 
 #[derive(Clone, Copy, PartialEq)]

@@ -1,6 +1,6 @@
 //! Of several starts of one client, which one goes on.
 
-use super::super::acks::above;
+use super::super::session::above;
 use super::*;
 use crate::protocol::tests::address;
 use wire::{Admission, IdVerdict, SessionStatus};
@@ -21,7 +21,7 @@ fn a_client_asks_for_the_latest_session_before_it_submits_and_takes_a_number_abo
     let start = |ms: u64| ms << 22 | 7;
     for (latest, later) in [(0, false), (start(1), false), (start(1 << 41), true)] {
         let mut bench = Bench::unanswered();
-        bench.role.session = start(1000);
+        bench.role.session = OwnSession::new(start(1000));
         bench.offers(2, ROOM);
         assert_eq!(bench.submits(), [(0, 0)], "the question");
         assert!(bench.submits().is_empty());
@@ -75,12 +75,12 @@ fn hears_of_no_session(bench: &mut Bench) {
 #[test]
 fn a_client_that_has_drawn_its_id_takes_no_answer_before_it_is_admitted() {
     let mut bench = drawn_and_answered();
-    assert!(!bench.role.knows_latest, "the answer may be for another one");
+    assert!(!bench.role.session.is_open(), "the answer may be for another one");
     let (me, leader) = (bench.role.setup.me, ProcessId { role: Role::Proposer, id: 1, incarnation: 1 });
     bench.hears(leader, 0, &Admission::new(me, IdVerdict::Granted, address(me.role, me.id), 10), &[]);
     assert_eq!(bench.submits(), [(0, 0)], "it asks again at once");
     hears_of_no_session(&mut bench);
-    assert!(bench.role.knows_latest);
+    assert!(bench.role.session.is_open());
 }
 
 #[test]
@@ -88,7 +88,7 @@ fn a_client_that_has_drawn_its_id_goes_on_under_a_leader_that_admits_nobody() {
     let mut bench = drawn_and_answered();
     bench.now += 1_000 * MS;
     hears_of_no_session(&mut bench);
-    assert!(bench.role.knows_latest);
+    assert!(bench.role.session.is_open());
 }
 
 #[test]

@@ -1,14 +1,13 @@
 //! Values that may have any bytes.
 
 use super::*;
+use wire::Submit;
 
 /// The values in everything that was offered.
 fn values(client: &Client) -> Vec<Vec<u8>> {
     let (mut values, mut unfinished) = (Vec::new(), Vec::new());
-    for number in client.decided_until..client.closed_until + u64::from(client.open()) {
-        let at = client.slot(number);
-        let SentEntry { place, length, ends, .. } = client.slots[at];
-        let piece = &client.bytes[place as usize + FRONT..][..length];
+    for number in client.decided_until()..client.entries.closed_until() + u64::from(client.open()) {
+        let Entry { ends, piece, .. } = client.entries.entry(number);
         let entry = Submit { ends: ends.into(), ..Submit::new(1, number) }.entry(1, piece).expect("an entry");
         for value in entry.values() {
             unfinished.extend_from_slice(value);
@@ -33,7 +32,7 @@ fn values_of_any_bytes_and_lines_come_out_of_their_entries_as_they_went_in() {
         expected.extend([&b"one line"[..], b"and another"].map(<[u8]>::to_vec));
     }
     assert_eq!(client.progress().offered, expected.len() as u64);
-    client.close_entry();
+    client.flush();
     assert!(values(&client) == expected);
 }
 
@@ -44,7 +43,7 @@ fn values_with_newlines_fill_their_entries() {
     for _ in 0..4 {
         client.offer_value(&value);
     }
-    let lengths = (0..client.closed_until).map(|number| client.slots[client.slot(number)].length);
+    let lengths = (0..client.entries.closed_until()).map(|number| client.entries.length(number));
     assert_eq!(lengths.collect::<Vec<_>>(), [ROOM; 4]);
 }
 
@@ -53,7 +52,7 @@ fn a_value_for_which_there_is_no_room_is_taken_in_parts() {
     let mut bench = Bench::told();
     let value = vec![b'\n'; ROOM * 2000];
     let taken = bench.role.offer_value(&value);
-    assert!(taken > 0 && taken < value.len() && bench.role.is_full());
+    assert!(taken > 0 && taken < value.len() && bench.role.entries.is_full());
     assert_eq!((bench.role.offer_value(&value[taken..]), bench.role.progress().offered), (0, 0));
 }
 
@@ -61,12 +60,12 @@ fn a_value_for_which_there_is_no_room_is_taken_in_parts() {
 fn equally_long_values_seldom_end_a_run() {
     for length in 60..70 {
         let mut client = Bench::told().role;
-        while client.closed_until < 400 {
+        while client.entries.closed_until() < 400 {
             client.offer_listed(&vec![b'\n'; length]);
         }
-        let short = (0..400).filter(|number| client.slots[client.slot(*number)].length < ROOM).count();
+        let short = (0..400).filter(|number| client.entries.length(*number) < ROOM).count();
         assert!(short <= 400 / 8, "{short} of 400 entries with values of {length} bytes are not full");
-        client.close_entry();
+        client.flush();
         assert!(values(&client) == vec![vec![b'\n'; length]; client.progress().offered as usize]);
     }
 }
