@@ -24,7 +24,7 @@ pub struct SharedRun {
 impl SharedRun {
     /// Describes a [run](crate::protocol::run::PacketRun) of proposals. `share` gets the length of all their
     /// batches, and returns exactly those bytes. `None`: it does not, or the run is irregular.
-    pub(super) fn of(
+    pub(crate) fn of(
         packets: &[Packet<'_>],
         share: impl FnOnce(usize) -> Option<Bytes>,
     ) -> Option<SharedRun> {
