@@ -136,6 +136,7 @@ impl SubmitQueue {
     }
 
     /// An entry came from this address, in the packet of this sequence number.
+    #[inline(always)] // Reading the entry from memory would wait for the copy of the one before.
     pub fn submit(
         &mut self,
         now: Nanos,

@@ -327,7 +327,15 @@ pub fn tail(entry: &Entry<'_>) -> usize {
 /// The [`tail`] of the last entry of a batch.
 #[inline]
 pub fn last_tail(batch: Batch<'_>) -> usize {
-    batch.entries().last().map_or(0, |entry| tail(&entry))
+    // `Iterator::last` would copy each entry through memory. That stalls the processor until the copy of the
+    // batch, which has just begun, has reached its cache.
+    let mut entries = batch.entries();
+    while let Some(entry) = entries.next() {
+        if entries.is_done() {
+            return tail(&entry);
+        }
+    }
+    0
 }
 
 /// The entries of a batch, each with its [`tail`]. `last` is that of the last one, which was found
