@@ -51,7 +51,9 @@ impl BenchSession {
         if let Some(path) = &self.plot {
             write_plot(path, &curves, &settings[0].shape())?;
         }
-        self.print_table(&settings[0].to_string(), &columns)
+        // Acceptors write zeros ahead of a log that grows. A trimmed log reuses its segments instead.
+        let log = if settings[0].data.is_some() { ", each with a new log" } else { "" };
+        self.print_table(&format!("{}{log}", settings[0]), &columns)
     }
 
     /// Measures each setting with `once`. `what` says what such a run does.

@@ -1,6 +1,7 @@
 //! Starts the processes of one system, and gives them work.
 
 mod hosts;
+mod warm_up;
 
 pub use hosts::Fault;
 
@@ -74,6 +75,9 @@ pub struct Site {
     /// A line for our configuration, such as 'mtu 9000'
     #[arg(long, value_name = "LINE")]
     set: Vec<String>,
+    /// Let our nodes spin for this long before they sleep
+    #[arg(long, value_name = "MICROSECONDS", value_parser = crate::between(1, 1000))]
+    spin: Option<usize>,
     #[command(flatten)]
     link: Link,
     /// Give each of these hosts a simulated disk, whose writes take this long
@@ -88,6 +92,10 @@ pub struct Site {
 }
 
 impl Site {
+    pub fn spin(&self) -> Option<Duration> {
+        self.spin.map(|micros| Duration::from_micros(micros as u64))
+    }
+
     /// For idle nodes, with the library's default timing or with that of `paxos init`.
     pub fn for_idling(&self, has_default_timing: bool) -> Site {
         let timing = ["heartbeat 2s", "suspect 5s"].into_iter().filter(|_| has_default_timing);
@@ -166,6 +174,7 @@ impl Cluster {
                 port,
                 has_hosts: false,
                 disk: None,
+                spin: site.spin(),
             };
             let mut command = Command::new(system.program(site)?);
             command.envs(site.counts_memory.then_some(("MIMALLOC_ALLOW_THP", "0")));
@@ -201,11 +210,12 @@ impl Cluster {
         })
     }
 
-    /// Makes calls without measuring. In a new cluster the lead may still pass to the lowest id.
-    pub fn warm_up(&mut self, shape: Shape) -> Result<()> {
+    /// Makes calls at the present leader, and returns their rate. In a new cluster the lead may still pass
+    /// to the lowest id meanwhile.
+    pub fn load(&mut self, shape: Shape) -> Result<f64> {
         let leader = self.leader()?;
         let report: Report = self.members[leader].ask(Request::Call(shape))?;
-        self.settle(report.calls)
+        self.settle(report.calls).map(|()| report.per_second)
     }
 
     pub fn call(&mut self, place: Place, shape: Shape) -> Result<Report> {
@@ -251,15 +261,12 @@ impl Cluster {
 
     /// Values per second, until the last of the three learners has the last value.
     pub fn stream(&mut self, size: usize, time: Duration) -> Result<f64> {
-        let mut rate = |time: Duration| {
-            let at = if self.others.is_empty() { self.leader()? } else { 0 };
-            let client = self.others.first_mut().unwrap_or(&mut self.members[at]);
-            let begun = Instant::now();
-            let count: u64 = client.ask(Request::Stream { size, time })?;
-            self.settle(count)?;
-            Ok(count as f64 / begun.elapsed().as_secs_f64())
-        };
-        rate(time / 2).and_then(|_| rate(time))
+        let at = if self.others.is_empty() { self.leader()? } else { 0 };
+        let client = self.others.first_mut().unwrap_or(&mut self.members[at]);
+        let begun = Instant::now();
+        let count: u64 = client.ask(Request::Stream { size, time })?;
+        self.settle(count)?;
+        Ok(count as f64 / begun.elapsed().as_secs_f64())
     }
 
     pub fn process_ids(&self) -> Vec<u32> {

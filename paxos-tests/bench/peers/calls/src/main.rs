@@ -80,9 +80,9 @@ fn between(least: u64, most: u64) -> RangedU64ValueParser<usize> {
 }
 
 impl Options {
-    /// A log that still grows takes fresh pages, which a virtual machine provides slowly.
+    /// One step of [`Cluster::warm_up`]. No other load needs more memory.
     fn warm_up(&self) -> Shape {
-        Shape { in_flight: 256, size: 1024, time: 5 * self.time() }
+        Shape { in_flight: 4096, size: 1024, time: 5 * self.time() }
     }
 
     fn time(&self) -> Duration {
@@ -140,7 +140,8 @@ fn calls(options: &Options, round: usize, samples: &mut Samples) -> Result<()> {
         let start = |system: &System| Cluster::start(&options.site, *system, storage, Layout::Replicas);
         let mut clusters: Vec<Cluster> = options.systems.iter().map(start).collect::<Result<_>>()?;
         for cluster in &mut clusters {
-            cluster.explain(|cluster| cluster.warm_up(options.warm_up()))?;
+            let cold = cluster.warm_up(|cluster| cluster.load(options.warm_up()))?;
+            samples.add(Figure::Cold(cluster.system, storage), cold);
         }
         clusters.rotate_left(round % options.systems.len());
         for row in options.rows(storage) {
@@ -172,6 +173,11 @@ fn streaming(options: &Options, round: usize, samples: &mut Samples) -> Result<(
             let mut clusters =
                 [(true, start(Layout::StreamingNodes)?), (false, start(Layout::SeparateRoles)?)];
             clusters.rotate_left(round % 2);
+            for (has_nodes, cluster) in &mut clusters {
+                let Shape { size, time, .. } = options.warm_up();
+                let cold = cluster.warm_up(|cluster| cluster.stream(size, time))?;
+                samples.add(Figure::ColdStreaming { system, storage, has_nodes: *has_nodes }, cold);
+            }
             for &size in &options.sizes {
                 for (has_nodes, cluster) in &mut clusters {
                     let rate = cluster.explain(|cluster| cluster.stream(size, options.time() * 3 / 2))?;
@@ -185,8 +191,9 @@ fn streaming(options: &Options, round: usize, samples: &mut Samples) -> Result<(
 
 fn slow_disk(options: &Options, samples: &mut Samples) -> Result<()> {
     for system in options.transports() {
-        Cluster::start(&options.site, system, Storage::Durable, Layout::Replicas)?.explain(|cluster| {
-            cluster.warm_up(options.warm_up())?;
+        let mut cluster = Cluster::start(&options.site, system, Storage::Durable, Layout::Replicas)?;
+        cluster.warm_up(|cluster| cluster.load(options.warm_up()))?;
+        cluster.explain(|cluster| {
             for &size in &options.sizes {
                 let shape = Shape { in_flight: SLOW_DISK_IN_FLIGHT, size, time: 2 * options.time() };
                 let normal = cluster.call(Place::Leader, shape)?.per_second;
@@ -207,7 +214,7 @@ fn idle(options: &Options, has_default_timing: bool, samples: &mut Samples) -> R
     let mut clusters: Vec<Cluster> = options.transports().map(start).collect::<Result<_>>()?;
     for cluster in &mut clusters {
         let shape = Shape { in_flight: 1, size: 64, time: Duration::from_millis(10) };
-        cluster.explain(|cluster| cluster.warm_up(shape))?;
+        cluster.explain(|cluster| cluster.load(shape))?;
     }
     // The journals prepare their next segments meanwhile.
     thread::sleep(5 * options.time());

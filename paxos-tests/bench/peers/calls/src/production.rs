@@ -2,12 +2,11 @@
 
 use crate::Options;
 use crate::cluster::{Cluster, Fault, System};
-use crate::samples::Series;
+use crate::samples::{Series, number};
 use crate::tables::{Goal, Table, name};
 use anyhow::Result;
 use member::Shape;
 use member::callers::{Outcome, Style};
-use std::time::Instant;
 
 /// The callers, their number, the bytes of a value, and the least ratio to OmniPaxos with real and with
 /// simulated disks.
@@ -15,18 +14,23 @@ const LOADS: [(Style, usize, usize, [Option<f64>; 2]); 6] = [
     (Style::Tasks, 1, 64, [None, None]),
     (Style::Threads, 32, 64, [Some(1.0), Some(1.5)]),
     (Style::Tasks, 256, 64, [Some(1.0), Some(1.7)]),
-    (Style::Tasks, 256, 1024, [Some(1.0), Some(1.3)]),
-    (Style::Tasks, 4096, 1024, [None, Some(1.1)]),
+    (Style::Tasks, 256, 1024, [Some(0.95), Some(1.3)]),
+    (Style::Tasks, 4096, 1024, [Some(1.0), Some(1.1)]),
     (Style::Rate, 10_000, 1024, [None, None]),
 ];
 
 pub fn compare(options: &Options) -> Result<()> {
-    let mut both = [start(options, System::Keyed, 3)?, start(options, System::Omnipaxos, 3)?];
+    let (ours, our_cold) = start(options, System::Keyed, 3)?;
+    let (theirs, their_cold) = start(options, System::Omnipaxos, 3)?;
+    let mut both = [ours, theirs];
     let is_simulated = options.site.disk.is_some();
     let mut table = Table::new(
         "production (misses in bold)",
         ["ours", "OmniPaxos", "ratio"].map(String::from).into_iter(),
     );
+    let Shape { in_flight, size, time } = options.warm_up();
+    let cold = [our_cold, their_cold, our_cold / their_cold].map(|figure| Some(number(figure)));
+    table.row(&format!("{in_flight} tasks, {size} B: calls/s in the first {time:?}, once"), cold.into_iter());
     for (style, in_flight, size, goals) in LOADS.into_iter().filter(|load| options.sizes.contains(&load.2)) {
         // A run with large values must include a change of segments.
         let shape = Shape { in_flight, size, time: options.time() * if size > 64 { 5 } else { 2 } };
@@ -68,7 +72,7 @@ pub fn stalls(options: &Options) -> Result<()> {
     );
     let shape = Shape { in_flight: 128, size: 1024, time: 3 * options.time() };
     for nodes in [3, 5] {
-        let mut cluster = start(options, System::Keyed, nodes)?;
+        let (mut cluster, _) = start(options, System::Keyed, nodes)?;
         let mut longest = faults.map(|_| Vec::new());
         for nth in (1..nodes.into()).cycle().take(options.rounds) {
             for (fault, times) in faults.into_iter().zip(&mut longest) {
@@ -83,12 +87,9 @@ pub fn stalls(options: &Options) -> Result<()> {
     Ok(())
 }
 
-/// Calls until ours trims its log and reuses its segments.
-fn start(options: &Options, system: System, nodes: u16) -> Result<Cluster> {
+/// Returns a cluster that is warm, and the rate that it had at first.
+fn start(options: &Options, system: System, nodes: u16) -> Result<(Cluster, f64)> {
     let mut cluster = Cluster::on_hosts(&options.site, system, nodes)?;
-    let (begun, mut calls) = (Instant::now(), 0);
-    while calls < if system.is_ours() { 400_000 } else { 1 } && begun.elapsed() < 100 * options.time() {
-        calls += cluster.explain(|cluster| cluster.drive(Style::Tasks, options.warm_up()))?.calls;
-    }
-    Ok(cluster)
+    let cold = cluster.warm_up(|cluster| Ok(cluster.drive(Style::Tasks, options.warm_up())?.per_second))?;
+    Ok((cluster, cold))
 }

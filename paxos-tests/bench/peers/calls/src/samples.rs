@@ -18,12 +18,36 @@ pub enum Figure {
     Rate(System, Row),
     P50(System, Row),
     P99(System, Row),
-    TwoHops { size: usize },
-    OneSync { size: usize },
-    Streaming { system: System, storage: Storage, size: usize, has_nodes: bool },
-    DiskRate { system: System, size: usize, is_slow: bool },
+    /// The rate of the first step of the warm-up.
+    Cold(System, Storage),
+    TwoHops {
+        size: usize,
+    },
+    OneSync {
+        size: usize,
+    },
+    Streaming {
+        system: System,
+        storage: Storage,
+        size: usize,
+        has_nodes: bool,
+    },
+    /// The rate of values of 1 KiB in the first step of the warm-up, which writes a new log.
+    ColdStreaming {
+        system: System,
+        storage: Storage,
+        has_nodes: bool,
+    },
+    DiskRate {
+        system: System,
+        size: usize,
+        is_slow: bool,
+    },
     IdleMemory(System),
-    IdleProcessor { system: System, has_default_timing: bool },
+    IdleProcessor {
+        system: System,
+        has_default_timing: bool,
+    },
 }
 
 #[derive(Default)]

@@ -3,6 +3,7 @@
 use crate::cluster::{Place, Storage, System};
 use crate::samples::{Figure, Row, Samples, Series};
 use crate::{Options, SLOW_DISK_IN_FLIGHT, SLOW_SYNC};
+use member::Shape;
 
 type CallFigure = fn(System, Row) -> Figure;
 
@@ -42,6 +43,13 @@ pub fn print(options: &Options, samples: &Samples) {
             );
         }
     }
+    let Shape { in_flight, size, time } = options.warm_up();
+    let title = format!("cold: calls per second in the first {time:?}, {size} B, {in_flight} at the leader");
+    let mut table = Table::new(&title, options.systems.iter().map(|system| system.name().into()));
+    for &storage in &options.storage {
+        let cold = |system: &System| text(samples.get(Figure::Cold(*system, storage)));
+        table.row(&name(storage), options.systems.iter().map(cold));
+    }
     let mut table = Table::new("rate / OmniPaxos's", options.ours().map(|system| system.name().into()));
     for row in options.storage.iter().flat_map(|storage| options.rows(*storage)) {
         let rate = |system| samples.get(Figure::Rate(system, row));
@@ -71,8 +79,15 @@ fn baselines(table: &mut Comparison<'_>, samples: &Samples) {
     table.row("one sync with three writers, µs", None, |_, size| samples.get(Figure::OneSync { size }));
     for storage in [Storage::Volatile, Storage::Durable] {
         for (has_nodes, layout) in [(true, "nodes"), (false, "separate roles")] {
-            table.row(&format!("streaming, {}, {layout}, values/s", name(storage)), None, |system, size| {
+            let label = format!("streaming, {}, {layout}", name(storage));
+            table.row(&format!("{label}, a trimmed log, values/s"), None, |system, size| {
                 samples.get(Figure::Streaming { system, storage, size, has_nodes })
+            });
+            let cold_size = table.options.warm_up().size;
+            table.row(&format!("{label}, a new log, values/s"), None, |system, size| {
+                samples
+                    .get(Figure::ColdStreaming { system, storage, has_nodes })
+                    .filter(|_| size == cold_size)
             });
         }
     }

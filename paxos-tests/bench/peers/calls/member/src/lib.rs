@@ -62,6 +62,8 @@ pub struct Setup {
     pub has_hosts: bool,
     /// `None`: the disk is real.
     pub disk: Option<disk::DiskModel>,
+    /// How long our node spins before it sleeps. The peers ignore it.
+    pub spin: Option<Duration>,
 }
 
 /// What a process runs. The peers only have the first.

@@ -64,10 +64,13 @@ impl log::Log for Warnings {
 fn main() -> Result<()> {
     log::set_logger(&Warnings).ok().context("a logger is set already")?;
     log::set_max_level(log::LevelFilter::Warn);
-    let Setup { id, job, directory, .. } = Setup::from_argument()?;
+    let Setup { id, job, directory, spin, .. } = Setup::from_argument()?;
     let config = Config::load(directory.join("paxos.conf"))?;
     let is_node = matches!(job, Job::Replica | Job::BatchingReplica | Job::StreamingNode);
     let node = is_node.then(|| Node::open(&config, id, directory.join(format!("data-{id}")))).transpose()?;
+    if let (Some(node), Some(time)) = (&node, spin) {
+        node.set_spin(time)?;
+    }
     if let Some(node) = node.as_ref().filter(|_| FEATURES.is_typed) {
         return if FEATURES.may_block { service::run::<false>(node) } else { service::run::<true>(node) };
     }

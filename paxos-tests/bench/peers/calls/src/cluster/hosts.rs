@@ -62,6 +62,7 @@ impl Cluster {
                 port,
                 has_hosts: true,
                 disk,
+                spin: site.spin(),
             };
             let mut command = lan.command(id, &system.program(site)?);
             command.envs(Features::VARIABLES.map(|name| (name, "1"))).arg(serde_json::to_string(&setup)?);
