@@ -14,6 +14,7 @@ mod crowds;
 mod deploys;
 mod disk_faults;
 mod elections;
+mod fast_links;
 mod flow;
 mod gateways;
 mod health;
