@@ -1,4 +1,4 @@
-//! The nodes, and the same load as in `peers/calls`: a closed loop with one future for each call.
+//! The nodes, and the same load as in `bench/peers/calls`: a closed loop with one future for each call.
 
 use crate::lockstep;
 use paxos_broadcast::{Config, Node, Replica, StateMachine, Value};

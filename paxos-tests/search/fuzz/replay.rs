@@ -1,7 +1,7 @@
-//! What fuzzing found, again: every file of `fuzz/seeds/` goes through the same function that libFuzzer
+//! What fuzzing found, again: every file of `seeds/` goes through the same function that libFuzzer
 //! drives, and so do bytes of a generator with a fixed seed. How to fuzz on: see `README.md` here.
 //!
-//! `PAXOS_FUZZ=FILE cargo test -p paxos-tests --test fuzz roles` runs one file through one of the functions, nothing else.
+//! `PAXOS_FUZZ=FILE cargo test --workspace --test fuzz roles` runs one file through one of the functions, nothing else.
 
 #[path = "src/lib.rs"]
 mod bodies;
