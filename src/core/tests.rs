@@ -22,7 +22,8 @@ fn sources(folder: &Path) -> Vec<PathBuf> {
         .collect()
 }
 
-/// The modules that this code names outside its comments and tests. So many `super` lead it to the root.
+/// The top-level modules that this code names outside its comments and tests. `depth` is the number of `super::`
+/// that lead from its file to the crate's root.
 fn imports(code: &str, depth: usize) -> Vec<&str> {
     let lines = code.lines().take_while(|line| !line.ends_with("mod tests {"));
     let (root, mut found) = ("super::".repeat(depth), Vec::new());

@@ -20,14 +20,14 @@ const FAST_BYTES: usize = 2_400_000;
 const HOLD: Nanos = 1_000 * MS;
 /// How long the window does not grow after a loss. The pause doubles while losses recur.
 const PAUSE: (Nanos, Nanos) = (1_000 * MS, 64_000 * MS);
-/// The senders whose packets are checked for gaps. Further ones replace them, so some gaps go unnoticed.
+/// How many senders the meter checks for gaps. Senders may share a slot, and then some gaps go unnoticed.
 const SENDERS: usize = 16;
 
 /// Watches the proposals and entries that one role receives.
 pub(super) struct LinkMeter {
     factor: usize,
     period: Period,
-    /// By id: a sender, and the instance or entry number that should come from it next.
+    /// The senders, indexed by id modulo [`SENDERS`], each with the instance or entry number that should come next.
     expected: [Option<(ProcessId, u64)>; SENDERS],
     /// Until then the link counts as fast.
     fast_until: Nanos,

@@ -29,7 +29,8 @@ impl ProposalHead {
         Some((ProposalHead { header, body: *whole }, piece.index))
     }
 
-    /// Hands `take` the runs of these proposals. `batch` returns the batch of each, which was parsed before.
+    /// Joins each head with its batch, and passes the resulting proposals to `take` in runs. `batch` returns the
+    /// batch of a head, which must have been parsed before.
     #[inline]
     pub fn join<'a, 'b: 'a>(
         heads: &'a [ProposalHead],

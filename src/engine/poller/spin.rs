@@ -10,13 +10,15 @@ use paxos_core::protocol::Nanos;
 /// A poller is busy after this many waits without a [`QUIET`] time between them. A heartbeat and its answers
 /// are fewer, so an idle process never spins.
 const BUSY_WAITS: u32 = 32;
+/// The shortest time between two waits that ends a busy streak.
 const QUIET: Nanos = 2 * MS;
-/// A yield that takes this long has lost the processor to a busy thread, for a tick of the scheduler or
-/// more. A sleeper would get the processor back at its next event.
+/// The shortest yield that counts as long. It has lost the processor to a busy thread, for a tick of the
+/// scheduler or more. A sleeper would get the processor back at its next event.
 const LONG_YIELD: Nanos = 3 * MS / 4;
-/// Spinning pauses once long yields have lost this much time. One yield counts a quarter of it at most, and
-/// a quarter of the other time with spinning is deducted. So a rare stall causes no pause.
+/// The time lost in long yields at which spinning pauses. One yield adds at most a quarter of this limit, and all
+/// other busy time lowers the sum by a quarter of its length. So a rare stall causes no pause.
 const LOST_MAX: Nanos = 16 * MS;
+/// How long spinning pauses after [`LOST_MAX`] is reached.
 const PAUSE: Nanos = 1_000 * MS;
 
 /// What one poller remembers of its waits.

@@ -14,8 +14,8 @@ pub struct Binding {
     /// Whether the wakers of calls run a program's callbacks. Then only the replica's thread hands out replies,
     /// so that the callbacks neither overlap nor pass each other.
     pub has_callbacks: bool,
-    /// Whether `snapshot`, `position`, `digest` and `on_batch_end` switch to the program's signal mask by
-    /// themselves. A binding knows which of them the program has, and needs no switch for the others.
+    /// Whether the binding itself switches to the program's signal mask for `snapshot`, `position`, `digest` and
+    /// `on_batch_end`. Otherwise the library does. A binding can skip the switch for those that the program lacks.
     pub masks_inspections: bool,
 }
 

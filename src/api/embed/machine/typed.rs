@@ -39,8 +39,9 @@ pub trait TypedMachine: StateMachine {
         None
     }
 
-    /// Like [`TypedMachine::digest_job`], and the job also computes the whole digest if there are new fields.
-    /// With a `trial`, that digest must ignore what the upgrade to that version overwrites.
+    /// Copies the state, so that another thread computes the digests that replicas compare. Those are the usual
+    /// digest and, if the release has new fields, the digest of the whole state. `trial` names a version to which
+    /// the job upgrades its copy before the latter, so that fields which the upgrade overwrites do not count.
     fn comparison_job(&self, _trial: Option<u32>) -> Option<ComparisonJob> {
         None
     }

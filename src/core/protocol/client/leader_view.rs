@@ -7,10 +7,11 @@ use crate::protocol::{Nanos, Notice, Outbox, Setup, Stop};
 use wire::{Ack, AckRecord, Ballot, Packet, ProcessId, Retention, flags};
 use zerocopy::FromZeros;
 
-/// How many entries may be on the way to a leader that has not said yet how much it can take.
+/// How many entries may be in flight to a leader that has not granted a credit yet.
 const FIRST_CREDIT: u64 = 2;
-/// The least `suspect` that a client assumes of a leader. A deposed leader steps down by its own, which may
-/// still be this default while the client has a shorter one. A client hears no acceptors that could tell it better.
+/// The shortest `suspect` that a client assumes a leader to have, which is the default. A deposed leader steps down
+/// after its own `suspect`, which may be longer than the client's. The client hears no acceptors, so it cannot
+/// tell sooner that the leader is deposed.
 const LEADER_SUSPECT: Nanos = 5_000 * MS;
 
 /// The acceptors that a proposer hears. Bit i: the i-th of the configuration.
@@ -37,7 +38,7 @@ pub(super) struct LeaderView {
     lag_asked_from: u64,
     /// When a proposer was heard last that leads or wants to, and which acceptors it hears.
     heard: Option<(Nanos, AcceptorsHeard)>,
-    /// The leader holds this client back until a replica saves: so many entries were decided then.
+    /// How many entries were decided when the leader last said that it holds clients back until a replica saves.
     held_at: Option<u64>,
 }
 

@@ -21,15 +21,15 @@ pub(super) struct Route {
     is_overdue: bool,
     /// The timeouts in a row that direct packets have caused.
     failures: u32,
-    /// Until then those failures make the client address the group.
+    /// When the detour around a blocked path ends.
     detour_ends: Nanos,
     /// One past the sequence number of the last entry that went to the group.
     detoured_until: u64,
 }
 
 impl Route {
-    /// Returns where the next entry goes. Behind a policer the timeouts were no sign of a blocked path, and a
-    /// detour would add copies.
+    /// Returns where the next entry goes. A path that `is_policed` never counts as blocked, because the policer
+    /// explains its timeouts, and a detour would only add copies.
     #[inline]
     pub fn choose(&mut self, now: Nanos, is_policed: bool, out: &Outbox) -> To {
         let is_blocked = self.failures >= DIRECT_FAILURES && now < self.detour_ends && !is_policed;
@@ -67,8 +67,8 @@ impl Route {
         !core::mem::replace(&mut self.is_overdue, true)
     }
 
-    /// Probes are about to take the detour, because a direct packet `has_failed` or for another reason. Returns
-    /// the leader if its path seems blocked, so that one more probe goes there.
+    /// Notes that probes are about to take the detour, and counts a failure if a direct packet `has_failed`.
+    /// Returns the leader if its path seems blocked, so that one more probe goes there.
     ///
     /// A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The answer to that
     /// last direct packet tells them apart.
@@ -91,7 +91,7 @@ impl Route {
         self.is_overdue
     }
 
-    /// Whether the direct path has lately been blocked. A client that has since been idle knows no more.
+    /// Whether the direct path was blocked lately. This outlasts the detour, because an idle client tests no path.
     pub fn was_blocked(&self, now: Nanos) -> bool {
         self.failures >= DIRECT_FAILURES && now < self.detour_ends + DETOUR_TIME
     }

@@ -8,9 +8,9 @@
 use crate::protocol::{Nanos, Outbox, To};
 use wire::{AckRecord, Role, SessionStatus, Submit};
 
-/// The low bits that a session above the latest one takes from the client's incarnation: 22 bits of
-/// milliseconds, which are 70 minutes, and 14 random ones. So if two starts were told the same latest session,
-/// the later one has the larger number.
+/// How many low bits of its own number a client keeps when it must outrank the latest session. They come from its
+/// incarnation: 22 bits of milliseconds, which are 70 minutes, and 14 random ones. So if two runs hear of the
+/// same latest session, the later run gets the larger number.
 const ABOVE_BITS: u32 = 36;
 
 /// The session of this client, and whether its number is final.
@@ -22,7 +22,8 @@ pub(super) struct OwnSession {
 
 #[derive(Clone, Copy)]
 enum SessionStage {
-    /// The client submits nothing yet. With a drawn id, it may have to ignore the answers from the first on.
+    /// The client asks for the latest session of its id, and submits nothing yet. With a drawn id it ignores the
+    /// answers until it is admitted, but only for a limited time after the `first_answer`.
     Asking { first_answer: Option<Nanos> },
     /// A leader has told the latest session of the id, and the number does not change any more.
     Open,
@@ -32,7 +33,7 @@ enum SessionStage {
 pub(super) enum RecordMeaning {
     /// It tells how far the entries have come.
     Progress,
-    /// It answers a question for the latest session, which is this one.
+    /// It names this session as the latest one, and carries the digest that a resuming client has asked for.
     Digest,
     /// A later session has replaced this one.
     Superseded,
@@ -43,7 +44,7 @@ pub(super) enum RecordMeaning {
 }
 
 impl OwnSession {
-    /// A session that has this number unless the latest one is larger.
+    /// Creates a session, which keeps this number unless the latest session has a larger one.
     pub fn new(number: u64) -> OwnSession {
         OwnSession { number, stage: SessionStage::Asking { first_answer: None } }
     }
@@ -63,7 +64,7 @@ impl OwnSession {
         out.send(To::Group(Role::Proposer), &Submit::new(self.number, 0), &[]);
     }
 
-    /// An answer has come that the client may have to ignore. Returns when the first such answer came.
+    /// Notes an answer to the question for the latest session. Returns when the first answer came.
     pub fn note_answer(&mut self, now: Nanos) -> Nanos {
         match &mut self.stage {
             SessionStage::Asking { first_answer } => *first_answer.get_or_insert(now),

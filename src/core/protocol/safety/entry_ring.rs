@@ -33,7 +33,7 @@ const CARRIED_MAX: usize = 64;
 /// Bytes of a packet before its entry.
 const FRONT: usize = HEADER_LEN + size_of::<Submit>();
 
-/// What a person wants to know of a client.
+/// How many of a client's values were offered and decided.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ClientProgress {
     /// Values handed in.
@@ -44,7 +44,7 @@ pub struct ClientProgress {
 
 /// The entries of one client that are not decided.
 pub struct EntryRing {
-    /// By number modulo their count, a power of two.
+    /// The entries, indexed by their number modulo the count of slots, which is a power of two.
     slots: Box<[EntrySlot]>,
     /// Packets, each with an entry in its place.
     bytes: Vec<u8>,
@@ -62,7 +62,7 @@ pub struct EntryRing {
     open_room: usize,
     /// Where values end in the open entry, as far as they were handed in one by one.
     ends: Vec<u16>,
-    /// The open entry lists that, because a value in it may have a newline.
+    /// Whether the open entry gets a list of those `ends`. It needs one if a value in it may contain a newline.
     lists: bool,
     /// `None`: the entries carry no [`digests`].
     hashers: Option<Box<Hashers>>,
@@ -96,7 +96,7 @@ impl EntryRing {
         EntryRing::starting_at(setup, 0, 1)
     }
 
-    /// An empty ring whose next entry is `first`, with room for at `least` so many.
+    /// Creates an empty ring whose next entry is `first`, with at least `least` slots.
     fn starting_at(setup: &Setup, first: u64, least: usize) -> EntryRing {
         let (room, trailer) = (setup.fill().entry_room(), setup.layout.trailer);
         let most = (setup.sizes.pipeline as usize / 2).min(CLIENT_BYTES / room);

@@ -23,7 +23,7 @@ pub type Missing = heapless::Vec<Range, RANGES_MAX>;
 
 /// The catch-up of one role. It chooses between single requests and a stream, and bounds both.
 pub struct CatchUpTimer {
-    /// Rests while a stream runs, and keeps what it has learned about the path.
+    /// The state of the single requests. It keeps what it has learned about the path while a stream runs.
     single: SingleRequests,
     stream: Option<Box<Stream>>,
     /// No stream begins before this time: see [`STREAM_PAUSE`].
@@ -31,7 +31,7 @@ pub struct CatchUpTimer {
     source: SourceChoice,
     /// The end of what the node's acceptor has, while that one is asked.
     local_until: Option<u64>,
-    /// Packets that the receive buffer can take at a time, and the length of each.
+    /// How many packets the receive buffer can take at a time, and the length of each.
     limit: u64,
     packet: usize,
     /// How many packets the last repair took. Its neighbours are probably as long.
@@ -65,19 +65,19 @@ impl CatchUpTimer {
         }
     }
 
-    /// For a process whose window keeps only so many instances beyond its frontier.
+    /// Creates the catch-up of a proposer or a learner, which asks for no instance beyond its window.
     pub fn for_window(setup: &Setup) -> CatchUpTimer {
         CatchUpTimer { reach: setup.sizes.reach(), ..CatchUpTimer::new(setup.seed) }
     }
 
-    /// Asks for no more at a time than a receive buffer of `space` bytes can hold beside live
-    /// traffic.
+    /// Sets the size of the receive buffer and of a packet, in bytes. A request then asks for no more than that
+    /// buffer can hold beside live traffic.
     pub fn space(&mut self, space: u32, packet: usize) {
         self.limit = (share(space) / cost(packet) / 2).clamp(1, CATCH_UP_MAX);
         self.packet = packet;
     }
 
-    /// A repair came, which may have spanned several packets.
+    /// Notes how many packets a repair took, to estimate the size of the next ones.
     pub fn weigh(&mut self, repair: &Packet<'_>) {
         self.repair_packets = usize::from(repair.header.length.get()).div_ceil(self.packet) as u64;
     }
@@ -87,12 +87,12 @@ impl CatchUpTimer {
         self.limit.div_ceil(self.repair_packets)
     }
 
-    /// Until when the link is known to set the pace of the answers.
+    /// The time until which the link counts as narrow, which means that its bandwidth limits the answers.
     pub fn narrow_until(&self) -> Nanos {
         self.single.narrow_until()
     }
 
-    /// How long the answers to other learners may keep this one from any progress.
+    /// How much longer than usual progress may take, because the answers to a crowd share one queue.
     pub fn grace(&self) -> Nanos {
         self.single.grace()
     }
@@ -109,18 +109,18 @@ impl CatchUpTimer {
         self.source.neighbour = Some(LocalLog { narrow_until: 0, ..log });
     }
 
-    /// Somebody else is asked from now on, so the silence of the others before says nothing.
+    /// Drops the present wait and the stream, so that the next request starts without a back-off.
     pub fn begin_anew(&mut self) {
         self.single.stop_waiting();
         self.stream = None;
     }
 
-    /// Another process asked for what this one misses: wait for the answer to that.
+    /// Notes that another process has asked for these instances. This one waits for that answer before it asks.
     pub fn overheard(&mut self, now: Nanos, from: u64, until: u64) {
         self.single.overheard(now, from..until);
     }
 
-    /// The repair of an instance came, perhaps not for the first time.
+    /// Notes the repair of an instance, which may be a duplicate.
     pub fn repaired(&mut self, instance: u64) {
         match &mut self.stream {
             Some(stream) => stream.note_repair(instance),
@@ -128,18 +128,19 @@ impl CatchUpTimer {
         }
     }
 
-    /// A write has ended after this time. A request that waited for it leaves only now, so no answer is late.
+    /// Notes a disk write that took this `time`. It has held the request back, so the wait grows by as much.
     pub fn note_write(&mut self, time: Nanos) {
         self.single.note_write(time);
     }
 
-    /// Part of a repair came. A small receive buffer needs many sendings for all of it, so the wait must not grow.
+    /// Notes a fragment of a repair, which prevents a back-off. With a small receive buffer, a long repair takes
+    /// many requests.
     pub fn partial_repair(&mut self) {
         self.single.note_fragment();
     }
 
-    /// The end of a turn. The `gap` begins with the first missing instance, and all of it is decided.
-    /// `missing` lists what the process lacks below an instance. Sets `timer`, and returns what to ask for now.
+    /// Ends a turn: sets `timer`, and returns what to ask for now. The `gap` begins with the first missing
+    /// instance, and all of it is decided. `missing` lists what the process lacks below an instance.
     #[inline]
     pub fn turn(
         &mut self,
@@ -152,7 +153,8 @@ impl CatchUpTimer {
         if self.stays_idle(gap) { None } else { self.request(now, timer, gap, missing, out) }
     }
 
-    /// Most turns lack nothing, and the first of them has already put everything to rest.
+    /// Notes whether this turn has a gap, and returns true if neither it nor the last turn had one. Such a turn
+    /// has nothing to do.
     #[inline]
     pub fn stays_idle(&mut self, gap: Range) -> bool {
         core::mem::replace(&mut self.is_idle, gap.is_empty()) && self.is_idle

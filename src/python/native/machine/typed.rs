@@ -71,7 +71,8 @@ impl TypedMachine for Machine {
         Some(Box::new(|| Ok(job()?.common)))
     }
 
-    /// A trial needs no upgrade, because every copy lacks the new fields that `on_upgrade` overwrites.
+    /// Copies the state, and returns the job that hashes the copy. It ignores `trial`, because every copy already
+    /// lacks the new fields that `on_upgrade` overwrites.
     fn comparison_job(&self, _trial: Option<u32>) -> Option<ComparisonJob> {
         let new_fields = Arc::clone(&self.service.as_ref()?.new_fields);
         let start = |adapter: &Bound<'_, PyAny>| {

@@ -15,8 +15,8 @@ pub struct NewField {
     opening: Option<String>,
 }
 
-/// `common` is the usual digest of the graph. The result is 0 until a new field changes, because a difference
-/// in other fields may be as old as the program, and must not hold the upgrade back.
+/// Returns the whole digest of a graph whose usual digest is `common`. It is 0 until a new field changes, because
+/// a difference in other fields may be as old as the program, and must not hold the upgrade back.
 pub fn digest(graph: &Graph, common: u64, fields: &[NewField]) -> u64 {
     if fields.iter().all(|field| field.changed_values(graph).next().is_none()) {
         return 0;

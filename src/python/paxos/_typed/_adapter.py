@@ -122,7 +122,7 @@ class ServiceAdapter(Adapter):
         return functools.partial(_redact, hiding, self.service_name) if hiding else None
 
     def _ends_batches(self) -> bool:
-        """An older program may have a command with this name."""
+        """Whether the service has the hook on_batch_end(). A command of that name does not count."""
         is_command = isinstance(inspect.getattr_static(self.machine, "on_batch_end", None), Method)
         return super()._ends_batches() and not is_command
 

@@ -15,15 +15,16 @@ pub type InputHasher = twox_hash::XxHash3_64;
 /// Bytes of a digest in an entry.
 const DIGEST: usize = size_of::<u64>();
 
-/// The input up to the last closed entry, and up to the last decided one.
+/// The hashes of the input up to the last closed entry, and up to the last decided one.
 pub(super) struct Hashers {
     closed: InputHasher,
-    /// A client that moves cuts its undecided entries anew, and hashes them again from here.
+    /// The hash of the decided entries. After a move to another cluster, the client cuts the other entries anew
+    /// and continues from this hash.
     decided: InputHasher,
 }
 
 impl Hashers {
-    /// The same before any undecided entry was closed.
+    /// Returns the hashers as they were before the first undecided entry was closed.
     pub fn rewound(mut self: Box<Self>) -> Box<Hashers> {
         self.closed = self.decided.clone();
         self

@@ -66,8 +66,8 @@ impl EntryRing {
         }
     }
 
-    /// Whether new entries should be long, and no more than this many eighths of those are free. Callers that can
-    /// wait do so then, because short entries would only lengthen the queue.
+    /// Whether the ring makes long entries, and at most `eighths`/8 of their places are free. A caller that can
+    /// wait should then do so, because short entries would only lengthen the queue.
     #[inline]
     pub(super) fn lacks_long_entries(&self, eighths: usize) -> bool {
         self.long.is_active

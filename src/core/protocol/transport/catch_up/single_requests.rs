@@ -23,17 +23,18 @@ use request_pace::{PartialAnswer, RequestPace};
 use request_size::RequestSize;
 use wire::Range;
 
-/// A gap of this many instances is worth telling a person.
+/// The shortest gap, in instances, that the process reports in its log.
 const LONG: u64 = 4096;
-/// How long the process waits for an answer, or more of one, at random.
+/// The range of the random wait for an answer, or for more of one.
 const ANSWER: core::ops::Range<Nanos> = 4 * MS..6 * MS;
-/// Where half of all packets are lost, three of four short requests bring nothing. A wait that doubled each time
-/// would be long on average, so on a lossy path it begins to double only after so many.
+/// How many unanswered requests on a lossy path do not double the wait. Where half of all packets are lost, three
+/// of four short requests bring nothing, so doubling at once would make the average wait long.
 const LOSSY_SILENCES: u32 = 8;
+/// How long a path counts as lossy after an answer with a hole.
 const LOSSY_LIFE: Nanos = 5_000 * MS;
-/// If nothing but copies came for this long, the process asks again all the same.
+/// The longest time for which repairs that do not move the frontier postpone the next request.
 const COPIES: Nanos = 1_000 * MS;
-/// After so many requests without any answer, the answers may all be waiting in one queue.
+/// After the wait has doubled this often, the process only probes a long gap. The answers may all be in one queue.
 const SILENCES: u32 = 3;
 
 /// Decides when the next request leaves, and where it ends.
@@ -54,7 +55,7 @@ pub(super) struct SingleRequests {
     lossy_until: Nanos,
     /// Where the last request ended, if it was only a probe.
     probed: Option<u64>,
-    /// A person was told that this process catches up.
+    /// The process has logged that it catches up.
     announced: bool,
 }
 
@@ -102,7 +103,7 @@ impl SingleRequests {
         }
     }
 
-    /// The end of a turn, in which the process lacks decided instances from `frontier` to `known`. Returns the
+    /// Ends a turn, in which the process lacks decided instances from `frontier` to `known`. Returns the
     /// end of the request that is due.
     pub fn step(
         &mut self,
@@ -162,7 +163,7 @@ impl SingleRequests {
         }
     }
 
-    /// A write has held the request back for this time.
+    /// Extends the wait by the `time` for which a disk write has held the request back.
     pub fn note_write(&mut self, time: Nanos) {
         if let Some(waiting) = &mut self.waiting
             && core::mem::take(&mut waiting.may_be_held)
@@ -181,14 +182,15 @@ impl SingleRequests {
         }
     }
 
-    /// Tells the pace about a request that crosses a link. A crowd has its own rule for answers that are cut off.
+    /// Counts a request for the [pace](request_pace), except on loopback and in a crowd. A crowd reacts to cut-off
+    /// answers through the [size](request_size) of its requests instead.
     pub fn count_request(&mut self, now: Nanos, request: &[Range], out: &Outbox) {
         if !out.host().is_loopback && out.guest().is_crowded != Some(true) {
             self.pace.count_request(now, request.iter().map(|range| range.until - range.first).sum());
         }
     }
 
-    /// At this time the path has set the pace of a stream.
+    /// Notes that the link's bandwidth limited a stream at this time, so that the link counts as narrow.
     pub fn note_narrow(&mut self, at: Nanos) {
         self.request_size.note_narrow(at);
     }
@@ -198,7 +200,7 @@ impl SingleRequests {
         self.waiting = None;
     }
 
-    /// The gap is closed, or its rest comes over another path.
+    /// Forgets what the answers have shown about the path, because the gap is closed or the source has changed.
     pub fn forget_path(&mut self) {
         self.request_size.end();
     }
@@ -228,12 +230,12 @@ impl SingleRequests {
         self.request_size.least_wait()
     }
 
-    /// Until when the link is known to set the pace of the answers.
+    /// The time until which the link counts as narrow, which means that its bandwidth limits the answers.
     pub fn narrow_until(&self) -> Nanos {
         self.request_size.narrow_until
     }
 
-    /// How long the answers to other learners may keep this one from any progress.
+    /// How much longer than usual progress may take, because the answers to a crowd share one queue.
     pub fn grace(&self) -> Nanos {
         self.request_size.grace
     }

@@ -89,9 +89,11 @@ impl Sender {
         timed.is_some()
     }
 
-    /// An item has come that the role has asked for. Earlier ones had confirmed the packets below `heard_until`.
-    /// It `is_fresh` if no request from before this sender can have brought it. Returns until which sequence
-    /// number it confirms the packets, if it answers the last request for it.
+    /// Notes the arrival of an item that the role has asked for. If it answers the last request for that item,
+    /// returns the sequence number below which it confirms the packets.
+    ///
+    /// Earlier items have confirmed the packets below `heard_until`. The item `is_fresh` if no request from
+    /// before this sender existed can have brought it.
     pub fn on_received(&mut self, now: Nanos, item: u64, heard_until: u64, is_fresh: bool) -> Option<u64> {
         let sending = self.sending(item);
         // An item that was asked for twice and comes this soon answers the earlier request.
@@ -149,8 +151,8 @@ impl Sender {
         sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
     }
 
-    /// So many bytes are overdue. The role counts them when a review of the path
-    /// [is due](super::Controller::is_review_due), which looks for a policer.
+    /// Reports how many bytes are `overdue`, so that the controller can detect a policer. The role calls this when
+    /// a review [is due](super::Controller::is_review_due).
     pub fn on_review(&mut self, now: Nanos, overdue: usize) {
         self.path.review(now, overdue);
     }

@@ -28,10 +28,10 @@ pub struct Timeout<'a> {
 pub enum TimeoutCause {
     /// The receiver lacks the items.
     Loss,
-    /// The receiver has the items, and is slow or gone. The probes only ask for an answer, as earlier ones have
-    /// if the role `has_asked`.
+    /// The receiver has the items, and is slow or gone, so the probes only ask for an answer. `has_asked` tells
+    /// whether earlier probes have done so already.
     Delay { has_asked: bool },
-    /// The items may be lost, or wait for a disk. A long stall has the time of the last progress.
+    /// The items are lost, or wait for a disk. In a long stall, `stalled_since` is the time of the last progress.
     Unknown { stalled_since: Option<Nanos> },
 }
 
@@ -48,18 +48,18 @@ impl Sender {
         self.rto.timeout()
     }
 
-    /// No answer can come sooner than after this `delay`, so the timeout stays above it.
+    /// Sets the shortest time that an answer can take. The timeout stays above it.
     #[inline]
     pub fn set_least_delay(&mut self, delay: Nanos) {
         self.rto.set_path(delay);
     }
 
-    /// A question that is no item has had no answer, so the timeout grows.
+    /// Lengthens the timeout after an unanswered request that is not an item, such as a phase 1a.
     pub fn back_off(&mut self) {
         self.rto.expired();
     }
 
-    /// The role has got further, or asks somebody else, so the timeout shrinks to its usual length.
+    /// Resets the timeout to its usual length, because the role has made progress or asks somebody else.
     #[inline]
     pub fn end_back_off(&mut self) {
         self.rto.progress();

@@ -250,7 +250,8 @@ class Forms:
         return self._numbers[key], value
 
     def _factory(self, factory: Any) -> str | None:
-        """A snapshot holds no code, so it describes a function by its result."""
+        """Returns the text that stands for the factory of a defaultdict. A snapshot holds no code, so the
+        text describes a function by its result."""
         if factory is None:
             return None
         if isinstance(factory, type) and factory in FACTORIES.values():
