@@ -43,8 +43,8 @@ const AGAIN: Nanos = 20 * MS;
 const DOUBLINGS: u32 = 3;
 /// While answers come too late to count, the pause doubles up to this many times more. The questions may be
 /// what fills the path's queue.
-const LATE_DOUBLINGS: u32 = 3;
-const LATE_PAUSE_MAX: Nanos = AGAIN << (DOUBLINGS + LATE_DOUBLINGS);
+const LATE_DOUBLINGS: u8 = 3;
+const LATE_PAUSE_MAX: Nanos = AGAIN << DOUBLINGS << LATE_DOUBLINGS;
 /// A late answer is recognized for this many times [`Presence::number_time`].
 const LATE_NUMBERS: u64 = 16;
 /// How often a start is asked that says no more, half of the times through its group. Its address may be
@@ -115,10 +115,13 @@ struct Asked {
     last: Nanos,
     times: u32,
     /// How often late answers have doubled the pause.
-    backoff: u32,
+    backoff: u8,
     /// A late answer has come since the last question.
     is_late: bool,
 }
+
+// A server touches its whole table at the start, so each further word costs an idle node 256 KiB.
+const _: () = assert!(size_of::<Asked>() == 24);
 
 impl Asked {
     /// When the next one is due.
@@ -131,7 +134,7 @@ impl Asked {
 
     /// Another question leaves.
     fn repeat(&mut self, now: Nanos) {
-        self.backoff = (self.backoff + u32::from(core::mem::take(&mut self.is_late))).min(LATE_DOUBLINGS);
+        self.backoff = (self.backoff + u8::from(core::mem::take(&mut self.is_late))).min(LATE_DOUBLINGS);
         (self.last, self.times) = (now, self.times + 1);
     }
 }
