@@ -59,9 +59,12 @@ fn a_node_stores_neither_the_flag_nor_the_option() {
 #[test]
 fn a_bad_time_is_refused_with_a_remedy() {
     let cluster = nodes(1, true, "");
-    for (time, remedy) in
-        [("300", "write us, ms"), ("2ms", "from 1us to 1ms"), ("on", "write a number and us")]
-    {
+    for (time, remedy) in [
+        ("300", "write us, ms"),
+        ("2ms", "from 1us to 1ms"),
+        ("on", "write a number and us"),
+        ("0us", "leave the option out"),
+    ] {
         let said = cluster.role("node", 1, &["--spin", time]).fails().stderr;
         assert!(said.contains("--spin") && said.contains(remedy), "{said}");
     }
