@@ -1,6 +1,6 @@
 //! A network namespace for each host, one snooping switch between them, and rules that drop packets.
 
-use crate::process::{output, wait_for};
+use crate::process::{command, output, wait_for};
 use rustix::thread::{LinkNameSpaceType, UnshareFlags, move_into_link_name_space, unshare_unsafe};
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -103,6 +103,21 @@ impl Network {
         let commands = String::from_iter(hosts.iter().map(|host| format!("link set port{host} {setting}\n")));
         fs::write("ip-commands", commands).unwrap();
         output("ip -batch ip-commands");
+    }
+
+    /// Makes the switch pass IPv6 neighbour solicitations to a host, as the manual asks of one that may forget
+    /// groups. Only the kernel could renew these groups, and it waits for the next query.
+    pub fn pass_solicitations(&self, host: usize) {
+        if !self.ipv6 {
+            return;
+        }
+        let groups = self.namespaces[host].within(|| output("ip -6 maddress show dev eth0"));
+        for group in groups.split_whitespace().filter(|word| word.starts_with("ff02::1:ff")) {
+            let entry = format!("dev br0 port port{host} grp {group}");
+            // This fails if the host has just reported the group itself.
+            command(&format!("bridge mdb add {entry} permanent")).output().unwrap();
+            assert!(output("bridge mdb show").contains(&entry), "the switch lacks `{entry}`");
+        }
     }
 
     /// Gives a host the address that the host `number` would have, like a new DHCP lease.

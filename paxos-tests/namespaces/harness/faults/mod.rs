@@ -227,6 +227,7 @@ impl Fault {
                 PowerCut => host.disk.iter().for_each(|disk| disk.restore_power()),
                 FillDisk => host.disk.iter().for_each(|disk| disk.make_room()),
                 Address => cluster.network.renumber(at, at),
+                Switch => cluster.network.pass_solicitations(at),
                 Clock => {
                     host.skew = cluster.options.skew_of(&host.roles);
                     host.kill();
