@@ -1,6 +1,6 @@
 //! Deploys whose authors have forgotten a version, or have changed a new field too early (invariant 38).
 
-use crate::sweep_and;
+use crate::{run_seed, sweep_and};
 use std::cell::Cell;
 
 const THREE: &str = "nodes 1 2 3; suspicion after 400ms; 3 durable acceptors; 3 proposers";
@@ -210,6 +210,20 @@ fn replicas_that_are_starting_do_not_hold_an_upgrade_back() {
         assert!(!world.tally().contains_key("upgrade refused"));
         assert!(world.tally().contains_key("upgrade done"));
     });
+}
+
+#[test]
+fn a_late_service_restarts_from_the_snapshot_before_its_beginning() {
+    run_seed(
+        179_920_000_000_929,
+        "nodes 1 2 3; leaders propose 4 instances ahead; checkpoints every 8 instances; acceptors keep 7 KiB; \
+         segments of 64 KiB; 3 durable acceptors; there are two services; services are typed; \
+         the second service comes late; 3 replicas; client 12 submits 100 values of 1200 bytes; \
+         expect clients done within 120s; the second service arrives; expect replicas rest within 60s; pass 5s; \
+         crash replica 3; revive replica 3; expect replicas rest within 60s; cut the power of acceptors; \
+         revive replica 1; revive replica 2; revive replica 3; \
+         replicas get 10 calls; expect replicas answer within 60s",
+    );
 }
 
 /// A canary's own calls might be ones that the former release cannot decode.

@@ -11,7 +11,7 @@ use crate::service::subject::Image;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_core::replica::Status;
-use paxos_core::replica::service::version_of;
+use paxos_core::replica::service::{FIRST_VERSION, version_of};
 
 /// A replica that was idle for this long has saved its whole state, if its peers have confirmed that in time.
 const IDLE: Nanos = 5_000 * MS;
@@ -122,7 +122,8 @@ impl World {
         }
         let shape = replica.live.0.contract().and_then(|contract| contract.active.as_ref());
         if !disk.is_database() && shape.is_none_or(|active| !active.shape.is_empty()) {
-            let saved = version_of(&disk.regular_image().bookkeeping);
+            // A late service saves the version 0 until it begins, and a restart reads that as the first.
+            let saved = version_of(&disk.regular_image().bookkeeping).max(FIRST_VERSION);
             assert!(saved >= replica.live.version(), "replica {id} has not saved its upgrade regularly");
         }
         if evolution.has_digests && has_lasted(record.confirmed_since, CONFIRMED) {
