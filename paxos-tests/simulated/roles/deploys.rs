@@ -222,7 +222,7 @@ fn a_late_service_restarts_from_the_snapshot_before_its_beginning() {
          expect clients done within 120s; the second service arrives; expect replicas rest within 60s; pass 5s; \
          crash replica 3; revive replica 3; expect replicas rest within 60s; cut the power of acceptors; \
          revive replica 1; revive replica 2; revive replica 3; \
-         replicas get 10 calls; expect replicas answer within 60s",
+         replicas get 10 calls; expect replicas rest within 60s",
     );
 }
 
