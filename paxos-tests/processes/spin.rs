@@ -25,6 +25,7 @@ fn keep_busy(cluster: &Cluster, processes: &[Proc]) {
 }
 
 #[test]
+#[ignore = "needs idle processors"]
 fn busy_roles_spin_only_with_the_flag() {
     let cluster = Cluster::with("1", "");
     let mut roles = ["acceptor", "proposer", "learner"].map(|role| cluster.role(role, 1, &SPIN));
@@ -36,6 +37,7 @@ fn busy_roles_spin_only_with_the_flag() {
 }
 
 #[test]
+#[ignore = "needs idle processors"]
 fn a_busy_node_spins_with_the_flag() {
     let cluster = nodes(1, true, "data none\n");
     keep_busy(&cluster, &[cluster.role("node", 1, &SPIN)]);

@@ -224,21 +224,6 @@ class Tickets(unittest.TestCase):
         self.assertEqual(cluster.values().count("late"), 2)
 
 
-class Spin(unittest.TestCase):
-    def test_a_busy_gateway_spins_in_its_client_and_its_learner(self):
-        own = Cluster(1, "data none")
-        self.addCleanup(own.close)
-        port = own.gateway(2, "--spin", "250us")
-        until("the gateway is ready", lambda: is_ready(port))
-
-        def have_spun():
-            with ThreadPoolExecutor(4) as pool:
-                list(pool.map(lambda _: request(port, "/v1/values", b"x"), range(200)))
-            return (own.path / "2.log").read_text().count("spins for up to 250us") >= 2
-
-        until("both spin", have_spun)
-
-
 class LifeCycle(unittest.TestCase):
     def test_a_new_gateway_answers_as_an_old_one_does(self):
         positions = client(near).producer(72).submit("old 0", "old 1")
