@@ -71,10 +71,18 @@ resize() {
     expect_voters paxos-node-0 "$1"
 }
 
+have_ended() { [[ ! $(kubectl get pod "$@" --ignore-not-found -o 'jsonpath={..deletionTimestamp}') ]]; }
+# Deletes several pods at once, and waits until they have ended. The wait of kubectl 1.34 can hang,
+# because it mistakes a pod that has been replaced meanwhile for the old one.
+delete_pods() {
+    kubectl delete --wait=false pod "$@"
+    soon have_ended "$@"
+}
+
 lose_claims() {
     local id
     for id; do kubectl delete --wait=false pvc "data-paxos-node-$id"; done
-    kubectl delete pod "${@/#/paxos-node-}"
+    delete_pods "${@/#/paxos-node-}"
 }
 
 update_with_a_pod_down() {
@@ -210,7 +218,7 @@ disasters() {
 
 refused_shrink() {
     chmod 0 "$(volume_of data-paxos-node-0)"/*.log "$(volume_of data-paxos-node-1)"/*.log
-    kubectl delete pod paxos-node-{0,1}
+    delete_pods paxos-node-{0,1}
     if helm upgrade paxos "$CHART" -f values.yaml --set nodes=3; then fail "the cluster has shrunk to one working node"; fi
     expect_voters paxos-node-2 5
     check "after a refusal to shrink"
