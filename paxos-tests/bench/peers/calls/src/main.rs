@@ -54,7 +54,7 @@ struct Options {
     /// Each round measures everything once
     #[arg(long, default_value_t = 5, value_parser = between(1, 100))]
     rounds: usize,
-    /// Milliseconds for each measurement of calls; the other parts take a multiple
+    /// Milliseconds for each measurement of calls; production takes twice that, and other parts other multiples
     #[arg(long, default_value_t = 200, value_parser = between(10, 20_000))]
     millis: usize,
     /// Draw latency against throughput into this SVG file
@@ -82,11 +82,16 @@ fn between(least: u64, most: u64) -> RangedU64ValueParser<usize> {
 impl Options {
     /// One step of [`Cluster::warm_up`]. No other load needs more memory.
     fn warm_up(&self) -> Shape {
-        Shape { in_flight: 4096, size: 1024, time: 5 * self.time() }
+        Shape { in_flight: 4096, size: 1024, time: self.long_time() }
     }
 
     fn time(&self) -> Duration {
         Duration::from_millis(self.millis as u64)
+    }
+
+    /// Five times as long, but at most a second. Large values fill a segment of the journal in that time.
+    fn long_time(&self) -> Duration {
+        (5 * self.time()).min(Duration::from_secs(1))
     }
 
     fn ours(&self) -> impl Iterator<Item = System> {

@@ -7,6 +7,7 @@ use crate::tables::{Goal, Table, name};
 use anyhow::Result;
 use member::Shape;
 use member::callers::{Outcome, Style};
+use std::time::Duration;
 
 /// The callers, their number, the bytes of a value, and the least ratio to OmniPaxos with real and with
 /// simulated disks.
@@ -33,7 +34,8 @@ pub fn compare(options: &Options) -> Result<()> {
     table.row(&format!("{in_flight} tasks, {size} B: calls/s in the first {time:?}, once"), cold.into_iter());
     for (style, in_flight, size, goals) in LOADS.into_iter().filter(|load| options.sizes.contains(&load.2)) {
         // A run with large values must include a change of segments.
-        let shape = Shape { in_flight, size, time: options.time() * if size > 64 { 5 } else { 2 } };
+        let least = if size > 64 { options.long_time() } else { Duration::ZERO };
+        let shape = Shape { in_flight, size, time: least.max(2 * options.time()) };
         let mut outcomes = [Vec::new(), Vec::new()];
         for at in (0..options.rounds).flat_map(|round| [round % 2, 1 - round % 2]) {
             outcomes[at].push(both[at].explain(|cluster| cluster.drive(style, shape))?);
