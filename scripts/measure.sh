@@ -57,10 +57,15 @@ note_steal_time() {
         END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
 }
 trap note_steal_time EXIT
-section production "$suite/bench/peers/calls.sh" --only production,stalls --rounds 11
-section simulated-disks "$suite/bench/peers/calls.sh" --only production --disk 1000 --round-trip 200 --rounds 11
-section calls "$suite/bench/peers/calls.sh" --only calls,idle --systems multicast,omnipaxos,openraft --at leader \
-    --plot "$results/calls.svg"
+calls=$suite/bench/peers/calls.sh
+# Every figure that the README repeats rests on five runs of 5 s. The part `production` runs for twice the milliseconds.
+section production "$calls" --only production --rounds 5 --millis 2500
+section simulated-disks "$calls" --only production --rounds 5 --millis 2500 --disk 1000 --round-trip 200
+section spin "$calls" --only production --rounds 11 --sizes 64 --spin 300
+section stalls "$calls" --only stalls --rounds 11
+on_loopback=(--systems 'multicast,omnipaxos,openraft' --at leader)
+section calls "$calls" --only calls,idle "${on_loopback[@]}" --plot "$results/calls.svg"
+section durable-calls "$calls" --only calls "${on_loopback[@]}" --storage durable --in-flight 256 --millis 5000
 
 short=(--runs 3 --duration 1 --no-raw)
 bench volatile "${short[@]}" --size 64,1024,32768 --reserve 1GiB
@@ -77,10 +82,10 @@ if [[ $wants_all ]]; then
     section sqlite-batches "$target/measure/bin/python" "$suite/python/batches.py" "$target"
     section archive env RESULTS="$results/archive" "$suite/bench/run_archive_link.sh" "$here" 40
     section congestion "$suite/namespaces/hosts/run.sh" congestion
-    section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 3 --seconds 2
+    section compare env RESULTS="$results/compare" "$here/compare.sh" --only 'paxos etcd nats' --sizes 1024 --runs 5 --seconds 5
     # The later sections use the NATS and etcd that compare.sh has unpacked.
     PATH+=:$target/peers-programs/bin:$target/peers-programs/usr/bin
-    section fanout "$here/fanout.sh" --runs 3 --results "$results/fanout"
+    section fanout "$here/fanout.sh" --subscribers 1 8 64 --runs 5 --seconds 5 --results "$results/fanout"
     section crowd env RESULTS="$results/crowd" "$suite/namespaces/run_crowd.sh" "$here" 1000
     section gateway "$suite/processes/gateway/run.sh" bench
 fi
