@@ -12,13 +12,17 @@ pub(super) struct Distance {
     expires: Nanos,
     /// The least of the samples since `least` was last seen.
     next: Nanos,
+    /// When `next` was measured. After a pause it may be too old to describe the route.
+    next_at: Nanos,
 }
 
 impl Distance {
-    pub const UNKNOWN: Distance = Distance { least: Nanos::MAX, expires: 0, next: Nanos::MAX };
+    pub const UNKNOWN: Distance = Distance { least: Nanos::MAX, expires: 0, next: Nanos::MAX, next_at: 0 };
 
     pub fn note(&mut self, now: Nanos, round_trip: Nanos) {
-        self.next = self.next.min(round_trip);
+        if round_trip <= self.next || now >= self.next_at + LIFE {
+            (self.next, self.next_at) = (round_trip, now);
+        }
         if round_trip <= self.least.saturating_add(NOISE / 2) {
             self.next = self.next.min(self.least);
             self.renew(now);
@@ -35,6 +39,25 @@ impl Distance {
 
     /// Believes the samples since the last renewal. One of them must be free of the sender's own queue.
     pub fn renew(&mut self, now: Nanos) {
-        *self = Distance { least: self.next, expires: now + LIFE, next: Nanos::MAX };
+        *self = Distance { least: self.next, expires: now + LIFE, ..Distance::UNKNOWN };
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::limits::MS;
+
+    #[test]
+    fn a_sample_from_before_a_long_pause_does_not_become_the_distance() {
+        for (pause, expected) in [(LIFE - MS, 5 * MS), (LIFE, 60 * MS)] {
+            let mut distance = Distance::UNKNOWN;
+            distance.note(0, MS);
+            distance.note(SECOND, 5 * MS);
+            distance.note(SECOND + pause, 60 * MS);
+            assert!(distance.has_expired(SECOND + pause));
+            distance.renew(SECOND + pause);
+            assert_eq!(distance.least, expected);
+        }
     }
 }
