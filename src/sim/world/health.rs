@@ -105,7 +105,8 @@ impl World {
             let stopped = Who { role: Role::Acceptor, id: Some(other) };
             self.note("node stopped after ready", other);
             self.pause(stopped, 2 * self.call_time());
-            let goes_on = self.is_value_decided()? || self.has_latent_problem()?;
+            let goes_on =
+                self.is_value_decided()? || self.has_latent_problem()? || self.has_partial_link(other);
             hold!(goes_on, Health, "acceptor {other} may not stop, although `ready {id} --spare` says so");
             self.pause(stopped, 0);
             self.until(self.now + 2 * self.conditions.suspect, |_| false)?;

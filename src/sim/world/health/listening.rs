@@ -186,6 +186,19 @@ impl World {
         self.reaches(one, other) && self.reaches(other, one)
     }
 
+    /// Whether a cut lets only some roles of one node reach those of another, leaving out the `stopped` node.
+    /// Such a cut hits only some kinds of packets between two processes, so their reports cannot foretell it.
+    pub(super) fn has_partial_link(&self, stopped: u16) -> bool {
+        let roles =
+            |id| self.alive().map(|role| role.me).filter(move |me| me.id == id && me.role != Role::Client);
+        let is_partial = |from, to| {
+            let mut hops = roles(from).flat_map(|one| roles(to).map(move |other| self.reaches(one, other)));
+            hops.next().is_some_and(|first| hops.any(|passes| passes != first))
+        };
+        let nodes = || self.acceptors.iter().copied().filter(|id| *id != stopped && self.is_node(*id));
+        nodes().any(|from| nodes().any(|to| is_partial(from, to)))
+    }
+
     fn reaches(&self, from: ProcessId, to: ProcessId) -> bool {
         let is_local = from.id == to.id && (from.role == to.role || self.is_node(from.id));
         is_local
