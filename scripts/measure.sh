@@ -3,7 +3,7 @@
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
 # By default it measures calls, streaming, failover and catch-up. --all measures the whole page,
-# in about 30 minutes after the builds. It needs wrk, iperf3, iptables and Python's venv, and it downloads etcd,
+# in about 45 minutes after the builds. It needs wrk, iperf3, iptables and Python's venv, and it downloads etcd,
 # NATS and PySyncObj. PAXOS_BIN names a program that is built already, with the Python module beside it.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
