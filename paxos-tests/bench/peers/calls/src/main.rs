@@ -54,7 +54,7 @@ struct Options {
     /// Each round measures everything once
     #[arg(long, default_value_t = 5, value_parser = between(1, 100))]
     rounds: usize,
-    /// Milliseconds for each measurement of calls; production takes twice that, and other parts other multiples
+    /// Milliseconds for each measurement of calls; the other parts take a multiple, such as twice for production
     #[arg(long, default_value_t = 200, value_parser = between(10, 20_000))]
     millis: usize,
     /// Draw latency against throughput into this SVG file
