@@ -152,7 +152,7 @@ def test_a_refused_retry_leaves_the_first_try_in_doubt():
     with http.server.HTTPServer(("127.0.0.1", 0), Gateway) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
         remote = Remote(f"http://127.0.0.1:{server.server_port}")
-        producer = remote.producer(7)
+        producer = remote.producer(7, 0)
         try:
             with pytest.raises(OutcomeUnknown):
                 producer.submit("first")

@@ -185,6 +185,18 @@ class Producers(unittest.TestCase):
         order = map(json.loads, cluster.order().split(b"\n")[:-1])
         self.assertEqual([one["value"] for one in order if one["client"] == 70], ["p0", "p1", "p2"])
 
+    def test_a_restarted_producer_must_say_whether_it_repeats_its_values(self):
+        first = client(near).producer(73).submit("done")
+        restarted = client(far).producer(73)
+        for _ in range(2):
+            with self.assertRaisesRegex(remote.Refused, "sequence=None .* sequence=0") as raised:
+                restarted.submit("done", "not sent")
+        self.assertEqual(client(far).producer(73, 0).submit("done"), first)
+        restarted.sequence = raised.exception.problem["expected"]
+        self.assertNotEqual(restarted.submit("done"), first)
+        order = map(json.loads, cluster.order().split(b"\n")[:-1])
+        self.assertEqual([one["value"] for one in order if one["client"] == 73], ["done", "done"])
+
     def test_no_bad_argument_blocks_a_producer(self):
         producer = client(near).producer(71)
         self.assertRaises(TypeError, producer.submit, 5)
@@ -230,10 +242,9 @@ class LifeCycle(unittest.TestCase):
         port = cluster.gateway(4)
         self.addCleanup(cluster.kill, 4)
         with self.assertRaises(remote.Refused) as raised:
-            client(port).producer(72).submit("new")
+            client(port).producer(72, 0).submit("new")
         self.assertEqual((raised.exception.code, raised.exception.problem["expected"]), ("sequence-taken", 2))
-        with self.assertLogs("paxos", "WARNING"):
-            self.assertEqual(client(port).producer(72).submit("old 0"), positions[:1])
+        self.assertEqual(client(port).producer(72, 0).submit("old 0"), positions[:1])
         self.assertEqual(client(port).producer(72, 1).submit("old 1"), positions[1:])
         positions += client(port).producer(72, None).submit("old 0")
         newest = request(port, "/v1/values?last=3&until=now").lines()
