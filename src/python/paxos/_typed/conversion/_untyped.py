@@ -1,4 +1,4 @@
-"""Converts events and the data of rejections to JSON. Without annotations, each value's class decides."""
+"""Converts events, jobs and the data of rejections to JSON. Each value's class decides how."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def plain_or_explanation(value: object) -> Any:
     try:
         return _to_plain(value, DEPTH_MAX)
     except MISMATCH as error:
-        logger.warning("JSON cannot hold an event or the data of a rejection: %s", error)
+        logger.warning("JSON cannot hold an event, a job or the data of a rejection: %s", error)
         return {"unencodable": str(error)}
 
 
