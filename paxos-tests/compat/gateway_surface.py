@@ -33,6 +33,8 @@ VALUES = [
     ("GET /v1/values?limit=1", "", EVENTS),
     ("GET /v1/values?limit=1", "", EVENTS | {"Last-Event-ID": "FIRST"}),
     ("GET /v1/values?until=now",),
+    ("GET /v1/values?limit=1", "", {"Paxos-Checksum": "none"}),
+    ("GET /v1/values?after=FIRST&limit=1", "", {"Paxos-Checksum": "nonsense"}),
     ("POST /v1/producers/7",),
     ("POST /v1/producers/65535",),
     ("POST /v1/tickets",),

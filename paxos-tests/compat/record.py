@@ -608,6 +608,33 @@ def early(build: Path, archive: Path) -> None:
         pack(cluster, archive, "paxos.key", "data-1")
 
 
+def went_back(build: Path, archive: Path) -> None:
+    """A counter has saved its second command, and the checksum of that batch in `snapshot.checksum`.
+
+    `data-1` holds that command. `went-back` is a copy from before it, which has other values in its place.
+    """
+
+    def count() -> None:
+        cluster.start(build, "node", 1)
+        counter = cluster.counter(build, calls=1)
+        counter.communicate(timeout=TIMEOUT)
+        assert counter.returncode == 0
+        cluster.stop()
+
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        count()
+        shutil.copytree(cluster.path / "data-1", cluster.path / "went-back")
+        count()
+        assert (cluster.path / "state/snapshot.checksum").exists(), "the replica has left no checksum"
+        shutil.rmtree(cluster.path / "paxos-founded", ignore_errors=True)
+        cluster.start(build, "node", 1, "--data", "went-back")
+        for number in range(20):
+            cluster.submit(build, 4, lines(b"other %d" % number, 3))
+        cluster.stop()
+        pack(cluster, archive, "paxos.key", "data-1", "went-back", "state")
+
+
 def all_kinds(build):
     """A capture of the release's example packets, which cover every kind."""
     capture = struct.pack("<IHHIIII", 0xA1B2C3D4, 2, 4, 0, 0, 65535, 101)  # pcap, raw IP
@@ -703,6 +730,7 @@ WRITERS = {
         **{f"early-{language}.tar.gz": partial(typed, language, saves_early=True) for language in LANGUAGES},
         **{f"early-{language}.json": partial(typed_states, language) for language in LANGUAGES},
     },
+    "0.9.0": {"went-back.tar.gz": went_back},
     # Last, because some of these compile against the header.
     "0.1.0": {
         "stopped.tar.gz": stopped,

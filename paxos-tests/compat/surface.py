@@ -124,6 +124,8 @@ ENDINGS = [
     "wire story trace --instance 0",
     "wire story trace --instance 99999",
     "wire flow trace -o flow.svg",
+    "wire dump trace --explain",
+    "wire flow trace --explain -o flow.svg",
 ]
 BENCHMARKS = {
     "": "--duration 0.5 --no-raw --data .",

@@ -372,6 +372,27 @@ class Nodes(unittest.TestCase):
         cluster.order(CURRENT, "--output seen", status=65)
         self.assertEqual(cluster.read("seen"), b"common\nlost\n")
 
+    @with_fixture("went-back", "0.9.0")
+    def test_a_replica_continues_in_the_log_that_its_checksum_names(self, cluster):
+        cluster.start(CURRENT, "node", 1)
+        cluster.counter(CURRENT, calls=1).communicate(timeout=TIMEOUT)
+        self.assertEqual(cluster.read("counter.out"), b"restored\n3\n")
+
+    @with_fixture("went-back", "0.9.0", without=("data-1",))
+    def test_the_checksum_of_a_replica_tells_that_its_last_command_is_lost(self, cluster):
+        cluster.start(CURRENT, "node", 1, "--data", "went-back")
+        shutil.copytree(cluster.path / "state", cluster.path / "copy")
+        cluster.counter(CURRENT, calls=1)
+        cluster.says("counter", b"went back")
+        cluster.stop("counter")
+        self.assertEqual(cluster.read("counter.out"), b"restored\n")
+        # Nothing else tells the two logs apart.
+        shutil.rmtree(cluster.path / "state")
+        (cluster.path / "copy").rename(cluster.path / "state")
+        (cluster.path / "state/snapshot.checksum").unlink()
+        cluster.counter(CURRENT, calls=1).communicate(timeout=TIMEOUT)
+        self.assertEqual(cluster.read("counter.out"), b"restored\n3\n")
+
     def rejoins_and_keeps_its_former_log(self, cluster):
         for number in 1, 2, 3:
             cluster.start(CURRENT, "node", number)
