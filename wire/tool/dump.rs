@@ -204,7 +204,7 @@ impl<'a> Printer<'a> {
             Part::Packet(_) => self.summary.packets += 1,
             Part::Sealed(..) => self.summary.sealed += 1,
             Part::Malformed(_) => self.summary.malformed += 1,
-            Part::Cut(_) => {}
+            Part::Cut(_) => self.summary.sealed += u64::from(part.lacks_key()),
         }
         match &mut self.format {
             Printed::Lines(lines) => lines.part(to, found),

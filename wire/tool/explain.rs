@@ -143,7 +143,7 @@ impl ExplainSummary {
     fn count(&mut self, sighting: &Sighting, host: &mut dyn Host) {
         self.packets += 1;
         match sighting.part {
-            Part::Sealed(..) => {
+            _ if sighting.part.lacks_key() => {
                 self.sealed += 1;
                 if self.sealed == 1 {
                     host.warn(

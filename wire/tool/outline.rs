@@ -92,6 +92,14 @@ pub fn parts(datagram: &CapturedDatagram) -> impl Iterator<Item = FoundPart<'_>>
 }
 
 impl<'a> Part<'a> {
+    /// Whether a key would show more of it.
+    pub fn lacks_key(&self) -> bool {
+        match self {
+            Part::Cut((_, Some(outline))) => outline.header.magic == MAGIC_ENCRYPTED,
+            part => matches!(part, Part::Sealed(..)),
+        }
+    }
+
     fn of(parsed: Result<Packet<'a>, Refusal>, bytes: &'a [u8]) -> Part<'a> {
         match parsed {
             Ok(packet) => Part::Packet(packet),

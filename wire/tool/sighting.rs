@@ -89,7 +89,7 @@ pub fn each(
     let (mut sightings, mut sealed) = (Sightings::new(filter), 0);
     let skipped = Merge::new(inputs).each(host, |file, datagram| {
         sightings.find(file, datagram, |sighting| {
-            sealed += u64::from(sighting.wanted && matches!(sighting.part, Part::Sealed(..)));
+            sealed += u64::from(sighting.wanted && sighting.part.lacks_key());
             if sighting.wanted || sighting.outline.is_some() {
                 see(sighting);
             }

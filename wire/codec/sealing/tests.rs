@@ -155,6 +155,27 @@ fn an_onlooker_sees_of_a_sealed_datagram_what_was_sealed() {
 }
 
 #[test]
+fn a_cut_packet_is_decrypted_only_with_a_key_that_has_opened_a_whole_one() {
+    let value = [&[b'x'; 200][..], b"\n"].concat();
+    let [clear, encrypted] = [false, true].map(|encrypts| sealed(&key(7), encrypts, 5, &value));
+    let decrypted = |opener: &Opener, length: usize| {
+        let mut cut = encrypted[..length].to_vec();
+        opener.decrypt_cut(&mut cut);
+        cut
+    };
+    let [mut right, mut wrong] = [key(7), Key::new(7, core::array::from_fn(|at| 7 * at as u8))]
+        .map(|key| Opener::new(Keys::parse(&key.line()).unwrap()));
+    assert_eq!(decrypted(&right, 68), encrypted[..68]);
+    assert!(right.open(&mut encrypted.clone()).is_ok() && wrong.open(&mut encrypted.clone()).is_err());
+    for length in HEADER_LEN..encrypted.len() {
+        let end = length.min(clear.len() - TRAILER_LEN);
+        assert_eq!(decrypted(&right, length)[..end], clear[..end]);
+        assert_eq!(decrypted(&wrong, length), encrypted[..length]);
+    }
+    assert_eq!(decrypted(&right, encrypted.len()), encrypted, "a whole packet needs its proof");
+}
+
+#[test]
 #[should_panic(expected = "a number that was used before")]
 fn numbers_that_wrap_are_not_sealed() {
     sealed(&key(7), false, SEQUENCE_MAX, b"value\n");

@@ -123,7 +123,8 @@ impl LinePrinter {
                 self.line(to, colour::of(outline.kind), format_args!("{outline}, {refusal}"));
             }
             Part::Cut((truncated, Some(outline))) => {
-                self.line(to, colour::of(outline.kind), format_args!("{outline}, {truncated}"));
+                let state = if part.lacks_key() { "encrypted, " } else { "" };
+                self.line(to, colour::of(outline.kind), format_args!("{outline}, {state}{truncated}"));
             }
             Part::Cut((truncated, None)) => {
                 return self.line(to, colour::TRUNCATED, format_args!("{truncated}"));

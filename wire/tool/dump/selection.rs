@@ -30,9 +30,9 @@ impl<'a> Selection<'a> {
     pub fn select(&mut self, part: &Part) -> bool {
         let continues_match = matches!(part, Part::Packet(packet) if self.follow_long_entry(packet));
         let result = self.filter.judge(part, continues_match);
-        match (result, part) {
-            (FilterMatch::Unknown, Part::Sealed(..)) => self.sealed += 1,
-            (FilterMatch::Unknown, _) => self.cut += 1,
+        match result {
+            FilterMatch::Unknown if part.lacks_key() => self.sealed += 1,
+            FilterMatch::Unknown => self.cut += 1,
             _ => {}
         }
         result == FilterMatch::Yes

@@ -54,8 +54,8 @@ impl DatagramStream for Box<dyn DatagramStream + '_> {
     }
 }
 
-/// Opens the packets of a datagram. If the datagram was cut, its last packet stays sealed, because
-/// its proof is missing.
+/// Opens the packets of a datagram. If the datagram was cut, its last packet is only decrypted,
+/// because its proof is missing.
 fn unsealed(opener: &mut Opener, keys: &Keys, datagram: CapturedDatagram) -> CapturedDatagram {
     let mut bytes = Vec::with_capacity(datagram.bytes.len());
     for packet in wire::split(&datagram.bytes) {
@@ -66,6 +66,8 @@ fn unsealed(opener: &mut Opener, keys: &Keys, datagram: CapturedDatagram) -> Cap
                 opener.unseal(packet, &mut bytes);
                 if let Some(bundle) = with_opened_packets(opener, &bytes[start..]) {
                     bytes.splice(start.., bundle);
+                } else if datagram.truncated.is_some() {
+                    opener.decrypt_cut(&mut bytes[start..]);
                 }
             }
         }
