@@ -28,7 +28,7 @@ fn writes_of_a_lonely_learner(options: &[&str]) -> Vec<String> {
 fn each_message_is_one_write() {
     let writes = writes_of_a_lonely_learner(&[]);
     assert!(writes.iter().all(|write| write.len() > 1 && write.ends_with('\n')), "{writes:?}");
-    assert!(writes[0].contains("Z INFO  ["), "{writes:?}");
+    assert!(writes[0].contains("Z INFO  [L1] "), "{writes:?}");
 }
 
 #[test]
@@ -39,6 +39,7 @@ fn with_json_each_message_is_an_object_and_so_is_the_final_error() {
     for field in ["time", "level", "target", "message"] {
         assert!(objects.iter().all(|object| object[field].is_string()), "{writes:?}");
     }
+    assert!(objects.iter().all(|object| object["process"] == "L1"), "{writes:?}");
     assert_eq!(
         (&objects[0]["level"], &objects[objects.len() - 1]["level"]),
         (&"info".into(), &"error".into())

@@ -26,7 +26,7 @@ use wire::{MIGRATION, Role};
 #[derive(Args, Debug)]
 pub struct ClientArgs {
     #[command(flatten)]
-    role: RoleArgs<GuestId>,
+    pub(crate) role: RoleArgs<GuestId>,
     /// Submit at most this many values per second; overrides `rate` in the configuration
     #[arg(long, value_name = "VALUES_PER_S", value_parser = clap::value_parser!(u32).range(1..))]
     rate: Option<u32>,

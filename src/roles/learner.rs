@@ -29,7 +29,7 @@ const TIMEOUT_MIN: Nanos = 2000 * MS;
 #[derive(Args, Debug)]
 pub struct LearnerArgs {
     #[command(flatten)]
-    role: RoleArgs<GuestId>,
+    pub(crate) role: RoleArgs<GuestId>,
     /// Print only the values decided in this instance and later ones, or `oldest`: all that the
     /// acceptors still keep [default: 0]
     #[arg(long, value_name = "INSTANCE", value_parser = from)]

@@ -77,6 +77,12 @@ pub fn main() -> ExitCode {
 
 impl RoleCommand {
     pub fn run(&self) -> Result<ExitCode, CommandError> {
+        logger::name_process(match self {
+            RoleCommand::Acceptor(args) => format!("A{}", args.role.id),
+            RoleCommand::Proposer(args) => format!("P{}", args.id),
+            RoleCommand::Learner(args) => format!("L{}", args.role.id.number),
+            RoleCommand::Client(args) => format!("C{}", args.role.id.number),
+        });
         match self {
             RoleCommand::Acceptor(args) => acceptor::run(args),
             RoleCommand::Proposer(args) => proposer::run(args),

@@ -97,7 +97,7 @@ pub fn report(hosts: &[Host]) {
     for name in hosts.iter().map(|host| host.roles.name()) {
         // A power cut leaves a torn end at worst, which is no warning. Lines may be joined by a kill.
         let log = std::fs::read_to_string(format!("logs/{name}.log")).unwrap();
-        let damage = log.lines().find(|line| line.contains("WARN  [paxos] data: "));
+        let damage = log.lines().find(|line| line.contains(" WARN ") && line.contains("] data: "));
         assert!(damage.is_none(), "{name} has found damage in its log: {damage:?}");
     }
 }
