@@ -21,7 +21,7 @@ if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     exec 7<"$here/run.sh"
     flock 7
     "$tools/bin/pip" --version &>/dev/null || "$python" -m venv --clear "$tools" || die "$python cannot make a virtual environment; on Debian, install python3-venv"
-    "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'cloudpickle>=3,<4' 'pydantic>=2.11,<3' 'nest_asyncio>=1.6,<2' "${stub_tools[@]}"
+    "$tools/bin/pip" install --quiet --no-compile --disable-pip-version-check 'pytest>=8,<10' 'hypothesis>=6,<7' 'cloudpickle>=3,<4' 'pydantic[email]>=2.11,<3' 'nest_asyncio>=1.6,<2' "${stub_tools[@]}"
     need_programs
     packages=$("$tools/bin/python" -c 'import sysconfig; print(sysconfig.get_path("platlib"))')
     "$here/assemble.sh" "$tools/staged"

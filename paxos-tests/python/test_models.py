@@ -143,3 +143,30 @@ def test_a_release_may_add_an_optional_field_and_nothing_else(config, is_model):
             start(3, (1, 2), **fields)
     with start(3, (1, 1), size=int)[0].replica as rolled_back, old.replica:
         assert rolled_back.read(lambda state: state.digest()) == digest
+
+
+class Visit(BaseModel):
+    guest: pydantic.EmailStr
+    times: list[pydantic.AwareDatetime] = []
+
+
+def test_a_class_that_only_names_a_constraint_counts_as_the_plain_type():
+    class Guests(paxos.Service):
+        visits: dict[pydantic.EmailStr, Visit] = {}
+
+        @paxos.command
+        def add(self, visit: Visit, born: pydantic.PastDate) -> dict[pydantic.EmailStr, Visit]:
+            self.visits[visit.guest] = visit
+            return self.visits
+
+    def post(guest="ada@example.org", time="20270104T0900Z", born="1990-05-17"):
+        call = {"add": {"visit": {"guest": guest, "times": [time]}, "born": born}}
+        return next(iter(json.loads(fixture.call(json.dumps(call).encode()))))
+
+    fixture = Fixture(guests := Guests())
+    assert post() == "ok"
+    assert {post(guest="ada"), post(time="2027-01-04T09:00"), post(born="2990-05-17")} == {"malformed"}
+    visit = Visit(guest="ada@example.org", times=["2027-01-04T09:00Z"])
+    assert guests.add(visit, datetime(1990, 5, 17).date()) == {visit.guest: visit}
+    # Release 0.9 has recorded the name of that class for the state.
+    assert json.loads(guests._keeper_.shape)["attributes"]["Visit.guest"]["type"] == ["EmailStr"]

@@ -6,6 +6,7 @@ parse_type() takes an annotation apart. Converters, shapes and the door all work
 from __future__ import annotations
 
 import collections.abc
+import datetime
 import enum
 import functools
 import inspect
@@ -34,6 +35,14 @@ else:
         return dict(vars(kind).get("__annotations__", {}))
 
 
+_CONSTRAINED: dict[str, type] = {
+    "pydantic.networks.EmailStr": str,
+    **{f"pydantic.types.{one}Date": datetime.date for one in ("Past", "Future")},
+    **{f"pydantic.types.{one}Datetime": datetime.datetime for one in ("Aware", "Naive", "Past", "Future")},
+}
+"""These classes have no instances. Each names a constraint on the values of another class."""
+
+
 class Form(enum.Enum):
     ANY = enum.auto()
     LITERAL = enum.auto()
@@ -58,6 +67,8 @@ class Type(NamedTuple):
     """The arguments."""
     metadata: tuple[Any, ...]
     """What `Annotated` says of this node."""
+    constraint: type | None = None
+    """The class that stands for `hint` in the annotation, such as EmailStr. The metadata has it too."""
 
     def contents(self) -> tuple[Type, ...]:
         """Returns the parts, which a bare container leaves out."""
@@ -91,6 +102,9 @@ def parse_type(declared: Any, *extras: object) -> Type:
         if typing.get_origin(hint) is typing.Annotated:
             metadata += hint.__metadata__
         hint = inner
+    constraint = None
+    if isinstance(hint, type) and (plain := _CONSTRAINED.get(f"{hint.__module__}.{hint.__name__}")):
+        constraint, hint, metadata = hint, plain, [hint, *metadata]
     origin, arguments = typing.get_origin(hint) or hint, typing.get_args(hint)
     if origin in (Any, object):
         form = Form.ANY
@@ -106,7 +120,8 @@ def parse_type(declared: Any, *extras: object) -> Type:
         form = Form.MAPPING
     else:
         form = Form.UNION if origin is not hint and _is_union(hint) else Form.NAMED
-    return Type(form, declared, hint, origin, tuple(map(parse_type, arguments)), (*metadata, *extras))
+    parts = tuple(map(parse_type, arguments))
+    return Type(form, declared, hint, origin, parts, (*metadata, *extras), constraint)
 
 
 def type_hints(

@@ -42,7 +42,7 @@ Description = dict[str, Entry]
 
 
 def describe_type(node: Type, within: tuple[type, ...] = ()) -> list[Any]:
-    origin, parts = node.origin, (describe_type(one, within) for one in node.parts)
+    origin, parts = node.constraint or node.origin, (describe_type(one, within) for one in node.parts)
     if origin is typing.ClassVar and node.parts:
         return describe_type(node.parts[0])
     if node.form is Form.LITERAL:
