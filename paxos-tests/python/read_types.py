@@ -20,5 +20,7 @@ async def remote_calls_keep_their_types(remote: Remote) -> None:
     locks = remote.service(Locks)
     assert_type(locks.acquire("door", "ada", 30), int)
     assert_type(await locks.held.using(timeout=5).acall(prefix="d"), dict[str, Holder])
+    async for event in await locks.replica.aevents("door/"):
+        assert_type(event, paxos.Event)
     locks.acquire("door", "ada", "long")  # type: ignore[arg-type]
     await locks.acquire.using(request_id="key").acall("door")  # type: ignore[call-arg]

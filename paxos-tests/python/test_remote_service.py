@@ -17,7 +17,6 @@ import pydantic
 import pytest
 from machines import LONG, configure
 from ordinary import CALLS, describe, holder_of
-from paxos._typed._remote_service import THREADS
 from paxos.locks import Lock, Locks
 from paxos.remote import Refused, Remote
 from ports import draw_ports
@@ -53,6 +52,7 @@ class Office(paxos.Service):
         if len(self.sold) >= limit:
             raise SoldOut("no seat is left", data={"sold": len(self.sold)})
         self.sold.append(Ticket(len(self.sold) + 1, buyer))
+        self.emit("sold", self.sold[-1])
         return self.sold[-1]
 
     @paxos.command
@@ -104,7 +104,7 @@ def offices(node):
 @pytest.fixture
 def frozen():
     """The URL of a gateway that takes connections, and never answers."""
-    with socket.create_server(("127.0.0.1", 0), backlog=4 * THREADS) as listener:
+    with socket.create_server(("127.0.0.1", 0), backlog=128) as listener:
         yield f"http://127.0.0.1:{listener.getsockname()[1]}"
 
 
@@ -151,14 +151,33 @@ def test_the_differences_are_those_that_the_reference_lists(offices):
         remote.ticket("9")
     with pytest.raises(TypeError, match=r"among\(\) can have no \*args"):
         remote.among(1, 2)
-    for use in lambda: remote.replica, lambda: remote.sold, lambda: setattr(remote, "sold", []):
+    for use in lambda: remote.sold, lambda: setattr(remote, "sold", []):
         with pytest.raises(AttributeError, match="Office has no command or query .* in another process"):
             use()
+    with pytest.raises(AttributeError, match="another process, so it has no `read` here"):
+        remote.replica.read(len)
     with pytest.raises(TypeError, match="no instance"):
         Remote("http://127.0.0.1:1").service(local)
     with mock.patch.object(remote, "count", return_value=7):
         assert copy.copy(remote).count() == 7
     assert remote.count() == 0
+
+
+def test_events_and_their_errors_are_those_of_a_local_subscription(offices):
+    async def follow(office):
+        with await office.replica.aevents("sold", oldest=True) as events:
+            first, bookmark = await events.__anext__(), events.bookmark
+            with pytest.raises(paxos.TimedOut):
+                await events.areceive(0.01)
+        with pytest.raises(paxos.Ended):
+            await events.areceive()
+        with pytest.raises(paxos.EventsLost):
+            office.replica.events(after=first.id[:-1] + "01"[first.id[-1] == "0"])
+        return first, bookmark, next(office.replica.events(oldest=True))
+
+    local, remote = offices
+    remote.buy("ada")
+    assert asyncio.run(follow(remote)) == asyncio.run(follow(local))
 
 
 def test_a_worker_ignores_the_fields_that_a_later_release_has_added_to_a_result(node):

@@ -1,5 +1,6 @@
 """What each request does, and what the gateway refuses."""
 
+import asyncio
 import http.client
 import json
 import re
@@ -219,6 +220,13 @@ class Tickets(unittest.TestCase):
         with ThreadPoolExecutor(4) as pool:
             self.assertEqual(len(set(pool.map(client(near).submit, ["equal"] * 20))), 20)
         self.assertEqual(cluster.values().count("equal"), 22)
+
+    def test_more_awaited_values_than_tickets_enter_the_order_once_each(self):
+        async def submit_all(gateway):
+            return await asyncio.gather(*(gateway.asubmit("awaited") for _ in range(100)))
+
+        self.assertEqual(len(set(asyncio.run(submit_all(client(near))))), 100)
+        self.assertEqual(cluster.values().count("awaited"), 100)
 
     def test_a_ticket_that_was_called_expired_never_takes_effect(self):
         path = ticket(far)
