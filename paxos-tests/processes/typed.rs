@@ -119,6 +119,35 @@ impl Service for Quotient {
     }
 }
 
+#[derive(Clone, Serialize, Deserialize)]
+struct Till {
+    euros: u64,
+}
+
+impl Service for Till {
+    type Command = Till;
+    type Reply = u64;
+
+    fn apply(&mut self, payment: Till, _: &mut Context<Self>) -> Result<u64, Rejection> {
+        self.euros += payment.euros;
+        Ok(self.euros)
+    }
+}
+
+#[test]
+fn no_kind_of_call_applies_a_command_with_an_unknown_argument() {
+    let (_cluster, [node]) = nodes();
+    let replica = node.service(Till { euros: 0 }).unwrap();
+    let (known, unknown) = (&br#"{"euros":3}"#[..], &br#"{"euros":3,"cents":50}"#[..]);
+    let refusal = &br#"{"malformed":"the command has no argument or field `cents`"}"#[..];
+    assert_eq!(replica.call(unknown, PATIENCE).unwrap(), refusal);
+    assert_eq!(replica.call_once(paxos::RequestId::from_key(b"pay"), unknown, PATIENCE).unwrap(), refusal);
+    let replies = replica.call_many([known, unknown, known], PATIENCE);
+    let replies: Vec<_> = replies.iter().map(Result::unwrap).collect();
+    assert_eq!(replies, [br#"{"ok":3}"#, refusal, br#"{"ok":6}"#]);
+    assert_eq!(replica.execute(&Till { euros: 1 }, PATIENCE).unwrap(), 7);
+}
+
 #[test]
 fn what_json_cannot_hold_fails_a_call_and_is_saved_all_the_same() {
     let (_cluster, [node]) = nodes();

@@ -1,6 +1,7 @@
 mod guesses;
 mod hidden;
 mod releases;
+mod unknown;
 mod unseen;
 
 use super::*;
