@@ -52,7 +52,7 @@ fn a_client_that_finishes_has_got_everything_decided_and_one_that_is_replaced_sa
     let config = Config::load(cluster.conf()).expect("it is right");
     let client = Client::open(&config, 1).expect("it starts");
     for _ in 0..20_000 {
-        client.submit(&[b'\n'; 64]).expect("it runs");
+        _ = client.submit(&[b'\n'; 64]).expect("it runs");
     }
     assert_eq!(client.submit(&vec![0; (1 << 20) + 1]), Err(Error::TooLong));
     client.finish().expect("everything is decided");
@@ -78,7 +78,7 @@ fn an_event_loop_gets_all_values() {
     let client = Client::open(&config, 1).expect("it starts");
     let values = [values(), vec![vec![]; 9000], vec![vec![7; 1 << 20]; 3]].concat(); // more than it has room for
     for value in &values {
-        client.submit(value).expect("it runs");
+        _ = client.submit(value).expect("it runs");
     }
     client.finish().expect("they are decided");
 
@@ -110,7 +110,7 @@ fn a_program_that_is_busy_for_a_while_gets_everything_afterwards() {
     let unread = Learner::open(&config, 2, Position::START).expect("it starts");
     let client = Client::open(&config, 1).expect("it starts");
     for number in 0..20_000_u32 {
-        client.submit(&number.to_be_bytes().repeat(250)).expect("it runs");
+        _ = client.submit(&number.to_be_bytes().repeat(250)).expect("it runs");
     }
     client.finish().expect("nobody waits for the learners");
     drop(unread);
@@ -146,7 +146,7 @@ fn a_program_that_resumes_gets_every_value_into_the_order_once() {
         let client = Client::open(&config, 1).expect("it starts");
         next = client.resume_after(PATIENCE).expect("it is told");
         for number in next..30_000.min(next + 7000) {
-            client.submit(&number.to_be_bytes()).expect("it runs");
+            _ = client.submit(&number.to_be_bytes()).expect("it runs");
         }
         drop(client); // in the middle of its work
     }

@@ -242,7 +242,7 @@ fn the_client_and_the_learner_of_a_node_come_and_go_and_end_with_it() {
         }
         let client = node.client().unwrap();
         assert_eq!(node.try_replica(Counter::default()).unwrap_err().kind(), FailureKind::DuplicateId);
-        client.submit(value.as_bytes()).unwrap();
+        _ = client.submit(value.as_bytes()).unwrap();
         assert_eq!(block_on(learner.receive_async()).unwrap().bytes, value.as_bytes());
         assert_eq!(block_on(outside.receive_async()).unwrap().bytes, value.as_bytes());
         client.finish().unwrap();

@@ -87,7 +87,7 @@ fn close_leaves_a_backlog_to_the_next_start() {
         counter.is_slow.store(true, SeqCst);
         let client = Client::open(&Config::load(cluster.conf()).unwrap(), 2).unwrap();
         for _ in 0..3000 {
-            client.submit(b"x").unwrap();
+            _ = client.submit(b"x").unwrap();
         }
         until(|| (counter.count.load(SeqCst) > 20).then_some(()).ok_or("few are applied".into()));
         let before = counter.count.load(SeqCst);

@@ -110,7 +110,7 @@ fn plain_calls_stay_plain_and_the_copy_of_an_envelope_is_a_command() {
     let (copy, mut forged) = (value.bytes.to_vec(), value.bytes.to_vec());
     forged[15..23].copy_from_slice(&3_u64.to_be_bytes());
     assert_eq!(Value { bytes: &forged, sequence: 3, ..value }.command(), Some(&b"b"[..]));
-    replica.client().submit(&copy).unwrap();
+    _ = replica.client().submit(&copy).unwrap();
     let expected = format!("a;b;{};{};", copy.escape_ascii(), forged.escape_ascii());
     assert_eq!(replica.call(&forged, PATIENCE), Ok(expected.into_bytes()));
     let too_long = replica.call_once(request_id(), &vec![0; 1 << 20], PATIENCE);

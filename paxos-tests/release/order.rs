@@ -7,7 +7,7 @@ fn main() -> Result<(), paxos::Error> {
     let node = Node::open(&Config::single_node(), 1, "data")?;
     let (client, mut learner) = (node.client()?, node.learner(Position::START)?);
     for number in 0..1000_u32 {
-        client.submit(&number.to_be_bytes())?;
+        _ = client.submit(&number.to_be_bytes())?;
     }
     for number in 0..1000_u32 {
         assert_eq!(learner.receive(Duration::from_secs(30))?.bytes, number.to_be_bytes());

@@ -121,7 +121,7 @@ fn main() -> Result<(), Error> {
     assert!(second > first);
     block_on(client.decided(second))?;
     assert_eq!(client.submit(&vec![0; MIB + 1]), Err(Error::TooLong));
-    client.submit(b"")?;
+    _ = client.submit(b"")?;
     client.finish()?;
     assert_eq!(Client::open(&config, 100)?.resume_after(LONG)?, before + 3);
 

@@ -42,6 +42,7 @@ impl<'a> Value<'a> {
 
 /// Tells one submitted value from others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[must_use = "a dropped client loses its undecided values, so wait for the ticket, or call `Client::finish`"]
 pub struct Ticket(pub(super) u64);
 
 impl Ticket {

@@ -74,10 +74,10 @@ fn throughput(config: &Config, setting: &Setting, time: Duration) -> Result<f64,
         let submitting = scope.spawn(|| {
             let (value, mut count) = (vec![b'v'; size], 0_u64);
             while count % LOOK != 0 || begun.elapsed() < time {
-                client.submit(&value)?;
+                _ = client.submit(&value)?;
                 count += 1;
             }
-            client.submit(b"")?; // the last
+            _ = client.submit(b"")?; // the last
             Ok(count)
         });
         // As through pipes, the beginning is not measured.

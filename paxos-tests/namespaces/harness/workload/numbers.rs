@@ -74,7 +74,7 @@ pub fn submit_numbers(replica: &Replica<State>, id: u16, start: u32) {
                 reply => note(&replies, id.into(), next, &reply.unwrap()),
             },
             at => {
-                client.submit(command.as_bytes()).unwrap();
+                _ = client.submit(command.as_bytes()).unwrap();
                 if at == 49 {
                     std::thread::sleep(Duration::from_millis(10));
                 }
