@@ -275,10 +275,13 @@ fn only_a_read_counts_from_the_present() {
     let mut service = timed();
     service.at(100, &[1, 10]);
     let remaining = |service: &mut Service<Alarm>| service.machine.timers().unwrap().remaining(&[1]).unwrap();
+    let now = |service: &mut Service<Alarm>| service.machine.timers().unwrap().now().as_nanos();
+    service.set_present(Some(99));
+    assert_eq!(now(&mut service), 100);
     service.set_present(Some(106));
-    assert_eq!(remaining(&mut service), Duration::from_nanos(4));
+    assert_eq!((now(&mut service), remaining(&mut service)), (106, Duration::from_nanos(4)));
     service.apply(&ORIGIN, b"", &mut Vec::new()).unwrap().unwrap();
-    assert_eq!(remaining(&mut service), Duration::from_nanos(10));
+    assert_eq!((now(&mut service), remaining(&mut service)), (100, Duration::from_nanos(10)));
 }
 
 fn release(name: &'static str, versions: RangeInclusive<u32>) -> Service<Alarm> {
