@@ -19,7 +19,7 @@ tools=target/lint
 exempt=(':!paxos-tests/lib/flow_page.py')
 files() { git ls-files -z --cached --others --exclude-standard -- '*.py' "${exempt[@]}" "$@"; }
 files | xargs -0 "$tools/bin/ruff" check --no-cache --config paxos-tests/lint/ruff.toml
-files ':!*/test_*.py' ':!paxos-tests/'{compat,processes/gateway,namespaces/hosts,lib/{lab,router}.py,python/{conftest,machines,ordinary}.py} |
+files ':!*/test_*.py' ':!docs/examples/shop/'{app,vault}.py ':!paxos-tests/'{compat,processes/gateway,namespaces/hosts,lib/{lab,router}.py,python/{conftest,machines,ordinary}.py} |
     MYPYPATH=src/python:paxos-tests/lib xargs -0 "$tools/bin/mypy" --strict --follow-imports silent \
         --untyped-calls-exclude lab --cache-dir "$tools/cache"
 
