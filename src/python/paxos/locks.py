@@ -6,16 +6,18 @@ with Lock(locks, "printer") as held:      # `locks` is the service, or a Remote
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import os
 import socket
 import threading
 import uuid
 from collections.abc import Callable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 import paxos
-from paxos.leases import Lease, LeaseLost, Link, checked_name, deadline_after
-from paxos.remote import Remote
+from paxos.leases import Lease, LeaseLost, Link, checked_name, clean_up, deadline_after
+from paxos.remote import _AWAITING, _BLOCKING, Remote, _Io, _run
 
 __all__ = ["HeldLock", "Holder", "LeaseLost", "Lock", "Locks"]
 
@@ -69,9 +71,10 @@ class Locks(paxos.Service):
 
 
 class Lock:
-    """The client of one lock. Threads can share it. It is not reentrant, and waiters have no order.
+    """The client of one lock. Threads and tasks can share it. It is not reentrant.
 
-    Others wait for up to `seconds` if the holder dies. `on_lost` runs in another thread.
+    Waiters have no order, and wait for up to `seconds` if the holder dies. `on_lost` runs in another thread,
+    or in the event loop if the lock was awaited.
     """
 
     def __init__(
@@ -85,17 +88,25 @@ class Lock:
         self._link, self.name, self._on_lost = Link(service, seconds), checked_name(name), on_lost
         self._blocks: dict[int, _Block] = {}
         """By process, because a forked child must not wait for its parent's threads."""
+        self._async_blocks: dict[asyncio.AbstractEventLoop, _AsyncBlock] = {}
 
     def acquire(self, timeout: float | None = None) -> HeldLock:
         """Waits for the lock, or raises paxos.TimedOut. With a timeout of 0 it tries once."""
+        return _run(self._acquire(_BLOCKING, timeout))
+
+    async def aacquire(self, timeout: float | None = None) -> HeldLock:
+        """The same for asyncio. Cancelling it gives back a lock that is granted meanwhile."""
+        return await self._acquire(_AWAITING, timeout)
+
+    async def _acquire(self, io: _Io, timeout: float | None) -> HeldLock:
         owner = f"{socket.gethostname()}:{os.getpid()}:{uuid.uuid4().hex}"
         proof, deadline = {"name": self.name, "owner": owner}, deadline_after(timeout)
         request = {**proof, "seconds": self._link.seconds}
-        token, begun = self._link.obtain(
-            "acquire", request, f"{self.name}/released", deadline, lambda _: proof
+        token, begun = await self._link.obtain(
+            io, "acquire", request, f"{self.name}/released", deadline, lambda _: proof
         )
-        held = HeldLock(self._link, proof, begun, self._on_lost)
-        held._term.outlive_reference()
+        held = HeldLock(io, self._link, proof, begun, self._on_lost)
+        held._term.outlive_reference(io)
         held.token = token
         return held
 
@@ -119,6 +130,26 @@ class Lock:
         finally:
             block.turn.release()
 
+    async def __aenter__(self) -> HeldLock:
+        loop = asyncio.get_running_loop()
+        block = self._async_blocks.setdefault(loop, _AsyncBlock())
+        block.users += 1
+        async with contextlib.AsyncExitStack() as stack:
+            stack.callback(self._leave, loop)
+            await stack.enter_async_context(block.turn)
+            held = await stack.enter_async_context(await self.aacquire())
+            block.stack = stack.pop_all()
+        return held
+
+    async def __aexit__(self, *exception: Any) -> None:
+        await self._async_blocks[asyncio.get_running_loop()].stack.__aexit__(*exception)
+
+    def _leave(self, loop: asyncio.AbstractEventLoop) -> None:
+        block = self._async_blocks[loop]
+        block.users -= 1
+        if not block.users:
+            del self._async_blocks[loop]
+
 
 class _Block:
     """The `with` blocks of one Lock take turns, so a block finds its lease in any thread."""
@@ -126,6 +157,16 @@ class _Block:
     def __init__(self) -> None:
         self.turn = threading.Lock()
         self.held: HeldLock | None = None
+
+
+class _AsyncBlock:
+    """The `async with` blocks of one Lock and one event loop take turns in the same way."""
+
+    stack: contextlib.AsyncExitStack
+    """Ends the block whose turn it is."""
+
+    def __init__(self) -> None:
+        self.turn, self.users = asyncio.Lock(), 0
 
 
 class HeldLock(Lease):
@@ -136,18 +177,30 @@ class HeldLock(Lease):
 
     def release(self) -> None:
         """Raises LeaseLost if the lock was lost before. A second call does nothing."""
-        if not self._term.is_over.is_set():
-            was_valid = self.is_valid
-            self._term.give_back()
-            if not was_valid:
-                raise LeaseLost(f"the lock {self._term.proof['name']} was lost while it was in use")
+        _run(self._leave(_BLOCKING, None))
+
+    async def arelease(self) -> None:
+        """The same for asyncio. Cancelling it does not stop the release."""
+        await clean_up(self._leave(_AWAITING, None))
 
     def __enter__(self) -> HeldLock:
-        self._enter()
+        _run(self._enter(_BLOCKING))
         return self
 
     def __exit__(self, kind: object, *_: object) -> None:
-        if kind is None:
-            self.release()
-        else:
-            self._term.give_back()
+        _run(self._leave(_BLOCKING, kind))
+
+    async def __aenter__(self) -> HeldLock:
+        await self._enter(_AWAITING)
+        return self
+
+    async def __aexit__(self, kind: object, *_: object) -> None:
+        await clean_up(self._leave(_AWAITING, kind), is_cancelled=kind is asyncio.CancelledError)
+
+    async def _leave(self, io: _Io, kind: object) -> None:
+        """`kind` is that of the block's exception, which LeaseLost must not replace."""
+        if not self._term.is_over.is_set():
+            was_valid = self.is_valid
+            await self._term.give_back(io)
+            if kind is None and not was_valid:
+                raise LeaseLost(f"the lock {self._term.proof['name']} was lost while it was in use")
