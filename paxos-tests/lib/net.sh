@@ -164,10 +164,12 @@ place_member() {
 }
 
 # From here on CONF is a copy in the results directory that names the interface of the nodes, if it has multicast groups.
+# It says `key none` unless it has a key.
 use_interface() {
     local text
     text=$(grep -v '^ *interface' "$CONF")
     if ! is_unicast; then text+=$'\n'"interface $1"; fi
+    if ! grep -q '^ *key ' "$CONF"; then text+=$'\n'"key none"; fi
     CONF=$RESULTS/paxos.conf
     echo "$text" >"$CONF"
 }

@@ -64,7 +64,7 @@ pub fn nodes(count: u16, is_unicast: bool, more: &str) -> Cluster {
 }
 
 fn sealed(count: u16, is_unicast: bool) -> Cluster {
-    let cluster = nodes(count, is_unicast, "key key\nencrypt yes\n");
+    let cluster = nodes(count, is_unicast, "key key\n");
     paxos_cli::keygen::create(&cluster.conf().with_file_name("key"), None).unwrap();
     cluster
 }

@@ -33,7 +33,7 @@ pub fn cluster(more: &str) -> Cluster {
 
 #[test]
 fn encrypted_nothing_is_lost_when_the_leader_is_killed_and_no_value_can_be_read_on_the_way() {
-    let cluster = cluster("encrypt yes\n");
+    let cluster = cluster("");
     let listener = Listener::new(&cluster);
     let mut heard = Vec::new();
     a_leader_is_killed_and_comes_back(&cluster, 5000, "4000", || heard = listener.take_any(200));
@@ -96,7 +96,7 @@ fn keys_are_replaced_under_a_running_cluster_and_no_packet_is_refused() {
         ([line(1, 1), line(2, 2)].concat(), "authenticating packets with key 1, and accepting key 2"),
         ([line(2, 2), line(1, 1)].concat(), "authenticating packets with key 2, and accepting key 1"),
         ("2 no key at all".into(), "the previous keys stay in use"),
-        (line(2, 2), "authenticating packets with key 2\n"),
+        (line(2, 2), "authenticating packets with key 2; encrypting\n"),
     ];
     for (text, said) in steps {
         write_keys(&cluster, &text);
@@ -143,7 +143,7 @@ fn refused(stats: &std::path::Path, reason: &str) -> u64 {
 
 #[test]
 fn what_is_forged_unsealed_damaged_replayed_or_misdirected_is_counted_and_changes_nothing() {
-    let cluster = cluster("");
+    let cluster = cluster("encrypt no\n");
     let listener = Listener::new(&cluster);
     let stats = cluster.conf().with_file_name("proposer.stats");
     let mut early = early(&cluster);

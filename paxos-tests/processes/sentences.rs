@@ -151,6 +151,40 @@ fn check_says_what_of_a_configuration_this_host_does_not_have() {
     }
 }
 
+/// The interface does not exist, so an acceptor that passes the refusal ends there, and sends nothing.
+#[test]
+fn a_new_log_beyond_loopback_needs_a_key_line() {
+    let cluster = Cluster::new();
+    let run = |words: &[&str], more: &str| {
+        let path = cluster.write("lan.conf", cluster.text("", &format!("interface nowhere0\n{more}")));
+        cluster.run(words, &path, &[], Stdio::null()).fails()
+    };
+    for (role, more) in [("node", ""), ("acceptor", "data data-%i\n")] {
+        let ended = run(&[role, "1"], more);
+        says_only(&ended, &["lan.conf: without a key", "`key paxos.key`", "`key none`"]);
+        assert!(ended.code == Some(78) && !cluster.conf().with_file_name("data-1").exists());
+        assert!(run(&["check"], more).stderr.contains("warning: without a key"));
+    }
+    // The last node finds the log of the one before.
+    for (role, more) in [("acceptor", ""), ("node", "data none\n"), ("node", "key none\n"), ("node", "")] {
+        let said = run(&[role, "1"], more).stderr;
+        assert!(said.contains("no interface nowhere0") && !said.contains("without a key"), "{said}");
+    }
+    for more in ["data none\n", "key none\n"] {
+        assert!(!run(&["check"], more).stderr.contains("without a key"));
+    }
+}
+
+#[test]
+fn an_acceptor_says_at_its_start_that_its_log_is_in_memory() {
+    for (more, is_volatile) in [("", true), ("data data-%i\n", false)] {
+        let cluster = Cluster::with("1", more);
+        let mut acceptor = cluster.role("acceptor", 1, &[]);
+        acceptor.says("started acceptor 1");
+        assert_eq!(acceptor.terminates().stderr.contains("keeps its log in memory"), is_volatile);
+    }
+}
+
 #[test]
 fn what_check_prints_is_a_configuration_that_says_the_same() {
     for more in

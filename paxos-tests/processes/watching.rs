@@ -44,7 +44,7 @@ fn the_exporter_lists_keys_notices_a_conflict_and_survives_a_rotation() {
     let steps = [
         (line(1, 1) + &line(2, 2), "authenticating packets with key 1, and accepting key 2", 0),
         (line(2, 2) + &line(1, 1), "authenticating packets with key 2, and accepting key 1", 1),
-        (line(2, 2), "authenticating packets with key 2\n", 1),
+        (line(2, 2), "authenticating packets with key 2; encrypting\n", 1),
     ];
     for (keys, said, seals) in steps {
         write_keys(&cluster, &keys);

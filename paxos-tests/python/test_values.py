@@ -142,6 +142,7 @@ def test_the_command_submits_and_returns_its_status(node):
 def test_keys_are_read_again(port):
     assert command("keygen", "paxos.key").returncode == 0
     config = configure(port, key=Path("paxos.key"), encrypt=True)
+    assert "key none\n" in str(configure(port, key=None))
     with paxos.Node(config, 1, "node") as node, paxos.Replica(config, 2, "replica", Counter()) as replica:
         handles = node, replica, paxos.Client(config, 3), paxos.Learner(config, 3)
         for handle in handles:

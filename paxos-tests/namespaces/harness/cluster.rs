@@ -34,6 +34,8 @@ impl Cluster {
         if options.key {
             process::run("paxos keygen paxos.key");
             configuration += "key paxos.key\n";
+        } else {
+            configuration += "key none\n";
         }
         fs::write("paxos.conf", configuration).unwrap();
         let network = Network::new(options.hosts().len(), options.ipv6);

@@ -79,7 +79,7 @@ def spelling(lab):
     hosts, order = [lab.host().plug() for _ in range(3)], ""
     lab.publish_names()
     for how in ["v4", "name", "v4"]:
-        conf = lab.conf([getattr(host, how) for host in hosts], FAST + "data data%i\n")
+        conf = lab.conf([getattr(host, how) for host in hosts], FAST + "data data%i\nkey none\n")
         start_cluster(hosts, conf)
         order += hosts[1].submit(conf, values(how, 500))
         hosts[2].start("learner", 1, conf).prints(order)
@@ -92,7 +92,7 @@ def upgrade(lab):
     hosts, order = [lab.host().plug() for _ in range(3)], ""
     outside = lab.host().plug()
     lab.publish_names()
-    conf = lab.conf([host.name for host in hosts], FAST + "data data%i\n")
+    conf = lab.conf([host.name for host in hosts], FAST + "data data%i\nkey none\n")
     await_members(start_cluster(hosts, conf, OLD))
     for n in range(4):
         if n:

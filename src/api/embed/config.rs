@@ -155,7 +155,8 @@ impl ConfigBuilder {
         self.set("cluster", name)
     }
 
-    /// Protects all packets with the keys in this file, which `paxos keygen` makes.
+    /// Protects all packets with the keys in this file, which `paxos keygen` makes. A new cluster beyond
+    /// loopback needs this, or else `set("key", "none")`.
     pub fn key(mut self, file: impl AsRef<Path>) -> ConfigBuilder {
         let file = file.as_ref();
         if file.to_str().is_none() {

@@ -199,6 +199,8 @@ fn files(setting: &Setting) -> Result<ClusterFiles, String> {
     );
     if setting.is_sealed() {
         more += &format!("key {KEY_FILE}\nencrypt {}\n", if setting.encrypt { "yes" } else { "no" });
+    } else {
+        more += "key none\n";
     }
     if setting.unicast {
         let host = |(role, id)| {

@@ -28,6 +28,10 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     if interface::find(&conf.interface, conf.ip_version()).is_ok_and(|via| !via.loopback) {
         group_costs(&conf).iter().for_each(|what| complain(&format!("{place}: warning: {what}")));
     }
+    // Without a `data` line a node is durable, too.
+    if let Some(problem) = conf.key_problem().filter(|_| conf.data.is_some() || !conf.has_line("data")) {
+        complain(&format!("{place}: warning: {problem}"));
+    }
     let problems: Vec<String> = problems.into_iter().map(|what| format!("{place}: {what}")).collect();
     if problems.is_empty() {
         return Ok(ExitCode::SUCCESS);

@@ -89,7 +89,7 @@ impl RoleSockets {
         };
         sockets.hearing.begin(event_loop.clock.now());
         sockets.watch_all()?;
-        sockets.announce(keys.as_ref());
+        sockets.announce(keys.as_ref(), data.is_some());
         let multicast =
             listens_to(role).iter().copied().filter(|group| conf.group(*group).multicast().is_some());
         let groups = if shares_groups { multicast.collect() } else { sockets.groups.clone() };
@@ -140,16 +140,21 @@ impl RoleSockets {
         }
     }
 
-    fn announce(&self, keys: Option<&Keys>) {
+    fn announce(&self, keys: Option<&Keys>, is_durable: bool) {
         let (ProcessId { role, id, .. }, via) = (self.me, &self.endpoints.interface);
         log::log!(
             target: "paxos",
             self.routine,
-            "started {role} {id} on {} ({}), cluster {:08x}, with receive buffers of {} bytes{}",
+            "started {role} {id} on {} ({}), cluster {:08x}, with receive buffers of {} bytes{}{}",
             via.name,
             via.address,
             self.layout.cluster,
             self.buffer(),
+            if role == Role::Acceptor && !is_durable {
+                "; it keeps its log in memory, so set `data DIRECTORY` if the log must survive a restart"
+            } else {
+                ""
+            },
             if via.loopback && !self.conf.is_unicast() {
                 "; it reaches only this host, so set `interface NAME` in the configuration for a cluster \
                  of several hosts"

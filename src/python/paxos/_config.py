@@ -17,7 +17,13 @@ class Config:
 
     def __init__(self, nodes: Mapping[int, str], **settings: object) -> None:
         """Describes a cluster of nodes, each at "HOST" or "HOST:PORT". A node takes that UDP port (by default
-        7000) and the next. Settings are keys of paxos.conf, as in cluster="orders" or keep="4GiB"."""
+        7000) and the next. Settings are keys of paxos.conf, as in cluster="orders" or keep="4GiB".
+
+        A new cluster beyond loopback needs key=FILE, which `paxos keygen FILE` makes. With key=None it is open
+        to its network.
+        """
+        if settings.get("key", "") is None:
+            settings["key"] = "none"
         lines = [(key.replace("_", "-"), _word(value)) for key, value in settings.items()]
         self._inner = _native.Config.build(list(nodes.items()), lines)
 

@@ -14,8 +14,26 @@ fn a_percent_sign_that_stands_for_nothing_is_refused() {
 }
 
 #[test]
-fn nothing_is_encrypted_without_a_key() {
-    assert!(conf("key k\nencrypt yes").encrypt && !conf("key k").encrypt && !conf("encrypt no").encrypt);
+fn only_a_cluster_beyond_loopback_must_say_whether_it_has_a_key() {
+    let listed = |host: &str| {
+        let members = format!("proposers unicast 1={host}:7001\nacceptors unicast 1={host}:7000");
+        Conf::parse(&format!("clients unicast\nlearners unicast\n{members}"), "paxos.conf").unwrap()
+    };
+    let local = ["", "interface lo", "interface 127.0.0.1"].map(conf);
+    let chosen = ["interface eth0\nkey none", "interface eth0\nkey k"].map(conf);
+    for sound in local.into_iter().chain(chosen).chain(["127.0.0.2", "[::1]", "localhost"].map(listed)) {
+        assert_eq!(sound.key_problem(), None, "{sound}");
+    }
+    let multicast = ["interface eth0", "interface 10.0.0.1"].map(conf);
+    for open in multicast.into_iter().chain(["10.0.0.1", "[fd00::1]", "db1"].map(listed)) {
+        assert!(open.key_problem().is_some(), "{open}");
+    }
+}
+
+#[test]
+fn a_key_encrypts_unless_the_file_says_no() {
+    let files = ["key k", "key k\nencrypt yes", "encrypt no\nkey k", "key none", "encrypt no", ""];
+    assert_eq!(files.map(|file| conf(file).encrypt), [true, true, false, false, false, false]);
     refused("encrypt yes", "9: `encrypt yes` needs a key; write a line `key paxos.key`");
     refused("encrypt true", "9: true is neither yes nor no; write one of them, as in `encrypt yes`");
 }
