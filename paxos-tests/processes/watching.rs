@@ -101,7 +101,7 @@ fn the_exporter_counts_a_learner_that_fails_but_no_signal_and_no_mistake() {
 }
 
 #[test]
-fn a_new_exporter_knows_a_stopped_service_until_it_is_released() {
+fn a_new_exporter_and_the_status_know_a_stopped_service_until_it_is_released() {
     let cluster = Cluster::with("1", SETTINGS);
     let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
     let config = Config::load(cluster.conf()).unwrap();
@@ -112,6 +112,8 @@ fn a_new_exporter_knows_a_stopped_service_until_it_is_released() {
     drop(orders);
     let exporter = exporter(&cluster);
     shows(&exporter, &["{service=\"orders\"} -1", "{service=\"stock\"} 0"]);
+    let report = cluster.run(&["status"], cluster.conf(), &[], Stdio::null()).fails().stdout;
+    assert!(String::from_utf8(report).unwrap().contains("no replica is responding for service `orders`,"));
     cluster.run(&["release"], cluster.conf(), &["--service", "orders", "--yes"], Stdio::null()).succeeds();
     until(|| {
         Some(scrape(&exporter)).filter(|page| !page.contains("orders")).ok_or("it is still listed".into())

@@ -105,20 +105,13 @@ pub fn answer_reports(
     let is_warm = watcher.cluster().is_warm(watcher.listener.now());
     watcher.listen(PAUSE, is_warm.then(|| requests.as_fd()))?;
     let (cluster, now) = (watcher.cluster(), watcher.listener.now());
-    let mut is_scraped = false;
     if cluster.is_warm(now) {
         requests.answer(|report| match report {
             Report::Status => Ok(format!("{}\n", json::object(cluster, &judge(cluster, now), now))),
             Report::Members => Ok(format!("{}\n", json::members(cluster, now))),
-            Report::Metrics => {
-                is_scraped = true;
-                Ok(metrics::text(cluster, &judge(cluster, now), now))
-            }
+            Report::Metrics => Ok(metrics::text(cluster, &judge(cluster, now), now)),
             Report::Readiness => any_ready(cluster, node, now).map(|()| String::new()),
         });
-    }
-    if is_scraped {
-        watcher.track_services();
     }
     Ok(())
 }

@@ -24,8 +24,7 @@ pub struct Watcher {
     reviewed: Nanos,
     /// Looks for the next cluster. That can take seconds, in which scrapers must get their answers.
     search: Option<JoinHandle<Result<Conf, String>>>,
-    /// See [`Watcher::track_services`].
-    services: Option<ServiceReader>,
+    services: ServiceReader,
     /// What went wrong in the last review, so that it is told only once.
     error: Option<String>,
     /// `top` shows messages as events, because it owns the terminal.
@@ -35,17 +34,12 @@ pub struct Watcher {
 impl Watcher {
     pub fn open(conf: Conf) -> Result<Watcher, String> {
         let listener = StatusListener::open(&conf)?;
-        Ok(Watcher { listener, conf, reviewed: 0, search: None, services: None, error: None, logs: true })
+        let services = ServiceReader::default();
+        Ok(Watcher { listener, conf, reviewed: 0, search: None, services, error: None, logs: true })
     }
 
     pub fn cluster(&self) -> &ClusterView {
         &self.listener.cluster
-    }
-
-    /// From now on the view keeps each service that the log records, even if no replica is heard. That may cost
-    /// a read of the log's end, so only watchers that serve metrics ask for it.
-    pub fn track_services(&mut self) {
-        self.services.get_or_insert_default();
     }
 
     /// See [`StatusListener::listen`].
@@ -54,8 +48,8 @@ impl Watcher {
         let now = self.listener.now();
         self.listener.cluster.update_totals(now);
         if now >= self.reviewed + REVIEW {
-            if let Some(services) = &mut self.services {
-                services.update(&self.conf, &mut self.listener.cluster, now);
+            if let Err(error) = self.services.update(&self.conf, &mut self.listener.cluster, now) {
+                self.tell(log::Level::Warn, error);
             }
             let error = self.reload_keys().and(self.follow()).err();
             if let Some(error) = error.clone().filter(|_| error != self.error) {
@@ -110,7 +104,7 @@ impl Watcher {
             format!("the order has moved; watching cluster {:08x} now", conf.layout().cluster),
         );
         (self.conf, self.search) = (conf, None);
-        self.services = self.services.take().map(|_| ServiceReader::default());
+        self.services = ServiceReader::default();
         Ok(())
     }
 
