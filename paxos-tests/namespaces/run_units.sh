@@ -102,7 +102,7 @@ for program in "$paxos" "$wire"; do
     done
 done
 
-for key in $("$paxos" check "$suite/paxos.conf" | awk '{ print $1 }'); do
+for key in $("$paxos" check "$suite/paxos.conf" | awk '!/^#/ { print $1 }'); do
     grep -q "^\\\\fB$key\\\\fR" "$place/man/man5/paxos.conf.5" || problem "the man page of paxos.conf lacks $key"
 done
 

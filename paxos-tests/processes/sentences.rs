@@ -201,7 +201,7 @@ fn what_check_prints_is_a_configuration_that_says_the_same() {
             let words = |line: &str| {
                 line.split('#').next().map(|line| line.split_whitespace().collect::<Vec<_>>().join(" "))
             };
-            text.lines().filter_map(words).collect()
+            text.lines().filter_map(words).filter(|line| !line.is_empty()).collect()
         };
         let second = check(&cluster.write("second.conf", &first));
         assert_eq!(said(&first), said(&second));

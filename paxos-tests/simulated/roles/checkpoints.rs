@@ -61,6 +61,22 @@ fn a_learner_that_lags_holds_trimming_back_but_not_for_ever() {
     assert_eq!([1000, 3000].map(is_lost_after), [false, true]);
 }
 
+/// New proposers cannot help the learner, so it gets its values from the acceptors' disks or not at all.
+#[test]
+fn without_replicas_a_learner_may_be_away_for_longer_than_keep_lasts() {
+    let is_lost_with = |kib: u64| {
+        let world = run(&format!(
+            "suspicion after 400ms; checkpoints every 8 instances; acceptors keep 20 KiB; \
+             acceptors keep {kib} KiB without replicas; 3 durable acceptors; 2 proposers; 2 learners; \
+             client 1 submits 4000 values of 70 bytes at 500/s; wait 4s; pause learner 2 for 3000ms; \
+             wait 2980ms; restart proposer 1; restart proposer 2; \
+             expect all delivered within 20s"
+        ));
+        world.ended().iter().any(|ended| matches!(ended.stop, Stop::Trimmed { .. }))
+    };
+    assert_eq!([100, 20_000].map(is_lost_with), [true, false]);
+}
+
 /// The leader that should send the pieces is dead, so the next one must ask the acceptors.
 #[test]
 fn a_proposer_that_reads_a_checkpoint_when_the_leader_dies_leads() {

@@ -1,14 +1,14 @@
 //! The table of `paxos status` that has one row for each node.
 
 use super::columns::{TableColumn, fit, number, words};
-use super::table::{key_cell, service_cell};
+use super::table::{bound_cell, key_cell, service_cell};
 use paxos_core::health::cluster::ObservedNode;
 use paxos_core::protocol::Nanos;
 use paxos_core::text::{bytes, grouped, span};
 use std::time::Duration;
 use wire::status::state;
 
-const COLUMNS: [TableColumn; 13] = [
+const COLUMNS: [TableColumn; 14] = [
     words("NODE", 9),
     words("ADDRESS", 9),
     words("STATE", 9),
@@ -18,6 +18,7 @@ const COLUMNS: [TableColumn; 13] = [
     number("DECIDED", 6),
     number("LAG", 8),
     number("KEEPS", 4),
+    number("BOUND", 3),
     number("FREE", 3),
     number("UP", 5),
     number("VERSION", 2),
@@ -42,6 +43,7 @@ fn cells(node: &ObservedNode<'_>, now: Nanos) -> [String; COLUMNS.len()] {
         status.map(|status| grouped(status.decided_until.get())),
         acceptor.map(|acceptor| grouped(acceptor.lag())),
         status.map(|status| bytes(status.kept_bytes.get())),
+        status.map(bound_cell),
         status.map(|status| bytes(status.free.get())),
         status.map(|status| span(Duration::from_millis(status.up_ms.get()))),
         acceptor.map(|acceptor| acceptor.version()),

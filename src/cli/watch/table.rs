@@ -13,11 +13,11 @@ use std::time::Duration;
 use wire::Role;
 use wire::status::state;
 
-const COLUMNS: [TableColumn; 21] = [
+const COLUMNS: [TableColumn; 22] = [
     words("PROCESS", 9),
     words("HOST", 9),
     number("PORT", 2),
-    words("VERSION", 0),
+    words("VERSION", 1),
     number("KEY", 1),
     number("UP", 6),
     words("STATE", 9),
@@ -30,6 +30,7 @@ const COLUMNS: [TableColumn; 21] = [
     number("REPEATS", 1),
     number("SYNC P99", 4),
     number("KEEPS", 7),
+    number("BOUND", 0),
     number("APPLIED", 4),
     number("SAVED", 4),
     number("MEMORY", 7),
@@ -287,6 +288,7 @@ fn cells(cluster: &ClusterView, listed: &ListedProcess<'_>, now: Nanos) -> [Stri
             }
             _ => none(),
         },
+        if process.sender.role == Role::Acceptor { bound_cell(status) } else { none() },
         applied.unwrap_or_else(none),
         saved.unwrap_or_else(none),
         bytes(status.memory.get()),
@@ -325,6 +327,14 @@ pub fn process_lines(
     fit(&COLUMNS, &rows, width)
 }
 
+/// The size beyond which an acceptor trims its log.
+pub(super) fn bound_cell(status: &wire::ProcessStatus) -> String {
+    match status.keep.get() {
+        u64::MAX => "all".into(),
+        keep => bytes(keep),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -349,6 +359,7 @@ mod tests {
             status.state = (state::MEMBER | state::DURABLE).into();
             status.free = (1 << 50).into();
             status.sync_p99_us = 1234.into();
+            status.keep = (20 << 30).into();
             (status.kept_bytes, status.kept_ms) = ((1 << 30).into(), 7_200_000.into());
         });
         scene.pass(60 * S);
@@ -382,6 +393,7 @@ mod tests {
                 "0",
                 "1.2 ms",
                 "1.0 GiB of 2 h 0 min",
+                "20.0 GiB",
                 "28.6 MiB"
             ]
         );

@@ -423,6 +423,7 @@ fn an_acceptor_whose_log_will_not_fit_is_told_long_before() {
     assert_eq!(keeps(101, u64::MAX, 900_000), [""; 0], "there is time");
     assert_eq!(keeps(102, 1000 * MB, 900), [""; 0], "it will forget");
     assert_eq!(keeps(103, 1000 * MB, 800), ["filling"]);
+    assert_eq!(keeps(1_003, 1000 * MB, 2_900), [""; 0], "it keeps a quarter of its disk");
     assert_eq!(keeps(1_004, 1000 * MB, 800), ["filling"], "a learner lags");
     assert_eq!(keeps(1_004, 1000 * MB, 800), [""; 0], "it does not grow");
     assert_eq!(keeps(1_005, u64::MAX, 9_000), ["filling"]);
