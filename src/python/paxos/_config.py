@@ -19,8 +19,8 @@ class Config:
         """Describes a cluster of nodes, each at "HOST" or "HOST:PORT". A node takes that UDP port (by default
         7000) and the next. Settings are keys of paxos.conf, as in cluster="orders" or keep="4GiB".
 
-        A new cluster beyond loopback needs key=FILE, which `paxos keygen FILE` makes. With key=None it is open
-        to its network.
+        A new cluster beyond loopback needs key=FILE, which `paxos keygen FILE` makes. With key=None it is
+        open to its network.
         """
         if settings.get("key", "") is None:
             settings["key"] = "none"
