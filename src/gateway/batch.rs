@@ -98,6 +98,6 @@ mod tests {
             assert!(problem.to_string().starts_with("line 2 must be"), "{problem}");
         }
         let many = "{\"value\":\"\"}\n".repeat(BATCH + 1);
-        assert_eq!(parse_lines(many.as_bytes()).unwrap_err().to_json()["status"], 413);
+        assert_eq!(parse_lines(many.as_bytes()).unwrap_err().status, 413);
     }
 }

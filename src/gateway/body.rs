@@ -2,10 +2,14 @@
 
 use crate::limits::{BODIES, BUFFER, TIMEOUT};
 use crate::{Problem, header_items};
-use axum::body::{Body, HttpBody};
+use axum::body::{Body, Bytes, HttpBody};
 use axum::http::{HeaderMap, StatusCode};
 use futures_util::StreamExt;
+use hyper::body::{Frame, Incoming, SizeHint};
+use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
+use std::task::{Context, Poll, ready};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// One permit for each byte.
@@ -16,6 +20,12 @@ pub struct BodyBudget(Arc<Semaphore>);
 pub struct ReceivedBody {
     pub bytes: Vec<u8>,
     permits: Vec<OwnedSemaphorePermit>,
+}
+
+/// The body of a request, which tells its connection whether a route has read it to the end.
+pub struct WatchedBody {
+    body: Incoming,
+    is_unread: Arc<AtomicBool>,
 }
 
 impl Default for BodyBudget {
@@ -52,6 +62,11 @@ impl BodyBudget {
         })
     }
 
+    /// Reads a short body that means nothing, such as `{}`, so that the connection can stay open.
+    pub async fn skip(&self, body: Body) {
+        let _ = self.read(body, BUFFER).await;
+    }
+
     /// Charges for memory as it is allocated, so that an announced length alone holds nothing.
     fn make_room(&self, body: &mut ReceivedBody, length: usize, limit: usize) -> Result<(), Problem> {
         let held = body.bytes.capacity();
@@ -78,6 +93,31 @@ impl BodyBudget {
 impl AsRef<[u8]> for ReceivedBody {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
+    }
+}
+
+impl WatchedBody {
+    pub fn new(body: Incoming, is_unread: Arc<AtomicBool>) -> WatchedBody {
+        is_unread.store(!body.is_end_stream(), Relaxed);
+        WatchedBody { body, is_unread }
+    }
+}
+
+impl HttpBody for WatchedBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<hyper::Result<Frame<Bytes>>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        self.is_unread.store(frame.is_some(), Relaxed);
+        Poll::Ready(frame)
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
     }
 }
 

@@ -2,7 +2,8 @@
 
 use crate::access::TokenName;
 use crate::limits::LOG_LINES;
-use crate::{Problem, lock};
+use crate::lock;
+use crate::problem::ProblemSummary;
 use axum::http::{Method, Uri};
 use axum::response::Response;
 use paxos_broadcast::program_log as log;
@@ -23,7 +24,7 @@ pub struct FailureLog {
 impl FailureLog {
     /// The line leaves out the query and the problem's detail, which may hold tokens and values.
     pub fn record(&self, peer: SocketAddr, method: &Method, uri: &Uri, response: &Response) {
-        let Some(problem) = response.extensions().get::<Problem>() else { return };
+        let Some(problem) = response.extensions().get::<ProblemSummary>() else { return };
         let (path, status) = (uri.path(), problem.status);
         if path == "/v1/ready" {
             return; // A probe has got the answer that it came for.

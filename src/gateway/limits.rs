@@ -1,19 +1,24 @@
 //! Every bound of the gateway. `docs/operate/gateways.md` states them for users.
 //!
-//! If all of them are reached at once, they add up to 512 MiB at the default MTU:
+//! If all of them are reached at once, they add up to these MiB at the default MTU:
 //!
-//! | part | MiB |
-//! |---|--:|
-//! | 4,096 connections, each with a [`BUFFER`] for its head, its body and its response | 192 |
-//! | [`BODIES`] | 64 |
-//! | [`RECENT`] | 32 |
-//! | 112 clients for producers, tickets and fences, of under 1 MiB each, and the shared one | 104 |
-//! | 10 learners: the feed, the backfill and [`HISTORY_LEARNERS`] | 120 |
+//! | part | for values | for a service |
+//! |---|--:|--:|
+//! | 4,096 connections, each with a [`BUFFER`] for its head, its body and its response | 192 | 192 |
+//! | [`BODIES`] | 64 | 64 |
+//! | [`REPORTS`] | 8 | 8 |
+//! | [`RECENT`] | 32 | |
+//! | 112 clients for producers, tickets and fences, of under 1 MiB each, and the shared one | 104 | |
+//! | 10 learners: the feed, the backfill and [`HISTORY_LEARNERS`] | 120 | |
+//! | [`ANSWERS`] | | 128 |
+//! | [`REPLIES`], of which the replica makes two copies | | 64 |
+//! | [`LONG_EVENTS`] | | 64 |
+//! | sum | 520 | 520 |
 
 use std::time::Duration;
 
-/// Open connections, or three quarters of the process's descriptors if that is less. One more replaces
-/// the oldest that is no reader. Readers may take three quarters of the connections.
+/// Open connections for each gateway of a process. All of them together get at most three quarters of its
+/// descriptors. One more replaces the oldest that is no reader. Readers may take three quarters of the connections.
 pub const CONNECTIONS: usize = 4096;
 /// Bytes of a request's head, and of the responses that a connection buffers.
 pub const BUFFER: usize = 16 << 10;
@@ -44,6 +49,17 @@ pub const VALUE_OVERHEAD: usize = 256;
 /// Bytes of all bodies together. The first [`BUFFER`] bytes of each are free, so that large uploads
 /// never keep small ones out: at most 64 MiB + 4,096 × 16 KiB = 128 MiB.
 pub const BODIES: usize = 64 << 20;
+/// Bytes of the replies and results that clients have not read yet, beyond the first [`BUFFER`] bytes of each.
+/// A slow client holds them for minutes, so they are no part of [`BODIES`].
+pub const ANSWERS: usize = 128 << 20;
+/// The same for the status, the members and the metrics.
+pub const REPORTS: usize = 8 << 20;
+/// Bytes of the replies that the calls in flight are expected to get.
+pub const REPLIES: usize = 32 << 20;
+/// Bytes of the long events that subscribers have received in part.
+pub const LONG_EVENTS: usize = 64 << 20;
+/// Characters that explain why a request is malformed. With JSON's escapes they fit a [`BUFFER`].
+pub const DETAIL: usize = 2000;
 /// How long a body may take to arrive, and then the cluster to answer. That covers a default failover.
 pub const TIMEOUT: Duration = Duration::from_secs(10);
 

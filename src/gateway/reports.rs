@@ -1,6 +1,7 @@
 //! Asks the thread that watches the cluster for its status, members, readiness and metrics.
 
 use crate::Problem;
+use crate::limits::CONNECTIONS;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::net::UnixStream;
@@ -22,24 +23,25 @@ pub enum Report {
 
 /// A report, or the reason why there is none.
 type Answer = Result<String, String>;
-/// Each connection has at most one question waiting, which bounds the queue.
-type Question = (Report, oneshot::Sender<Answer>);
+/// All who ask at the same time share one text.
+type Question = (Report, oneshot::Sender<Result<Arc<str>, String>>);
 
 /// The gateway's questions. The descriptor is readable while one waits.
 #[derive(Debug)]
 pub struct ReportRequests {
-    questions: mpsc::UnboundedReceiver<Question>,
+    questions: mpsc::Receiver<Question>,
     bell: UnixStream,
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Reporter {
-    questions: mpsc::UnboundedSender<Question>,
+    questions: mpsc::Sender<Question>,
     bell: Arc<UnixStream>,
 }
 
 pub(crate) fn channel() -> io::Result<(Reporter, ReportRequests)> {
-    let ((sender, receiver), (ringer, bell)) = (mpsc::unbounded_channel(), UnixStream::pair()?);
+    // The question of a client that has left stays in the queue.
+    let ((sender, receiver), (ringer, bell)) = (mpsc::channel(CONNECTIONS), UnixStream::pair()?);
     ringer.set_nonblocking(true)?;
     bell.set_nonblocking(true)?;
     Ok((Reporter { questions: sender, bell: Arc::new(ringer) }, ReportRequests { questions: receiver, bell }))
@@ -53,7 +55,8 @@ impl ReportRequests {
         for _ in 0..self.questions.len() {
             let Ok((report, asker)) = self.questions.try_recv() else { break };
             if !asker.is_closed() {
-                let _ = asker.send(made[report as usize].get_or_insert_with(|| make(report)).clone());
+                let _ = asker
+                    .send(made[report as usize].get_or_insert_with(|| make(report).map(Arc::from)).clone());
             }
         }
     }
@@ -66,9 +69,9 @@ impl AsFd for ReportRequests {
 }
 
 impl Reporter {
-    pub async fn ask(&self, report: Report) -> Result<String, Problem> {
+    pub async fn ask(&self, report: Report) -> Result<Arc<str>, Problem> {
         let (asker, answer) = oneshot::channel();
-        if self.questions.send((report, asker)).is_ok() {
+        if self.questions.send((report, asker)).await.is_ok() {
             let _ = (&*self.bell).write(&[1]); // a full socket has rung already
         }
         answer

@@ -7,8 +7,10 @@ use std::fmt::{self, Write};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::{Duration, Instant};
 
-const DURATIONS: &str = "paxos_gateway_request_duration_seconds";
-const REQUESTS: &str = "paxos_gateway_requests_total";
+/// The requests to each path.
+const REQUESTS: MetricFamily = MetricFamily { noun: "request", help: "Posts, commands and queries" };
+/// The calls of each command and query.
+pub const CALLS: MetricFamily = MetricFamily { noun: "call", help: "Calls of each command and query" };
 /// The upper bounds of the histogram's buckets, in seconds. The last one is the timeout of a request.
 const BOUNDS: [f64; 14] =
     [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0];
@@ -25,13 +27,20 @@ enum Outcome {
 /// The label of each [`Outcome`].
 const OUTCOMES: [&str; 4] = ["ok", "refused", "failed", "abandoned"];
 
+/// A counter of outcomes, and a histogram of durations.
+pub struct MetricFamily {
+    noun: &'static str,
+    help: &'static str,
+}
+
 /// The requests of one gateway. Its paths are fixed at the start, so no client can add a series.
 #[derive(Default)]
-pub struct RequestMetrics(Vec<PathMetrics>);
+pub struct RequestMetrics(Vec<(&'static str, Series)>);
 
+/// The requests that share their labels.
 #[derive(Default)]
-struct PathMetrics {
-    path: &'static str,
+pub struct Series {
+    labels: String,
     outcomes: [AtomicU64; OUTCOMES.len()],
     /// Each request counts in the first bucket that it fits. The last bucket has no bound.
     buckets: [AtomicU64; BOUNDS.len() + 1],
@@ -40,7 +49,7 @@ struct PathMetrics {
 
 /// A request in flight. It is counted when it is dropped, so an abandoned request counts too.
 pub struct RequestTimer<'a> {
-    metrics: &'a PathMetrics,
+    series: &'a Series,
     start: Instant,
     outcome: Outcome,
 }
@@ -48,48 +57,62 @@ pub struct RequestTimer<'a> {
 impl RequestMetrics {
     /// Measures the POST requests to these paths.
     pub fn new(paths: impl IntoIterator<Item = &'static str>) -> RequestMetrics {
-        RequestMetrics(paths.into_iter().map(|path| PathMetrics { path, ..PathMetrics::default() }).collect())
+        RequestMetrics(paths.into_iter().map(|path| (path, Series::new(&[("path", path)]))).collect())
     }
 
     /// Starts to time a request, if it is one of those that are measured.
     pub fn start(&self, method: &Method, uri: &Uri) -> Option<RequestTimer<'_>> {
-        let metrics = self.0.iter().find(|one| method == Method::POST && one.path == uri.path())?;
-        Some(RequestTimer { metrics, start: Instant::now(), outcome: Outcome::Abandoned })
+        let (_, series) = self.0.iter().find(|(path, _)| method == Method::POST && *path == uri.path())?;
+        Some(series.start())
     }
 
-    /// Appends the metrics to a page. Every series exists from the start, so a rate includes its first request.
     pub fn write(&self, page: &mut String) -> fmt::Result {
-        if self.0.is_empty() {
+        REQUESTS.write(self.0.iter().map(|(_, series)| series), page)
+    }
+}
+
+impl MetricFamily {
+    /// Appends the metrics to a page. Every series exists from the start, so a rate includes its first request.
+    pub fn write<'a>(&self, all: impl Iterator<Item = &'a Series> + Clone, page: &mut String) -> fmt::Result {
+        if all.clone().next().is_none() {
             return Ok(());
         }
-        writeln!(
-            page,
-            "# HELP {REQUESTS} Posts, commands and queries, by outcome.\n# TYPE {REQUESTS} counter"
-        )?;
-        for PathMetrics { path, outcomes, .. } in &self.0 {
+        let MetricFamily { noun, help } = self;
+        let name = format!("paxos_gateway_{noun}s_total");
+        writeln!(page, "# HELP {name} {help}, by outcome.\n# TYPE {name} counter")?;
+        for Series { labels, outcomes, .. } in all.clone() {
             for (outcome, count) in OUTCOMES.iter().zip(outcomes) {
-                writeln!(
-                    page,
-                    "{REQUESTS}{{path=\"{path}\",outcome=\"{outcome}\"}} {}",
-                    count.load(Relaxed)
-                )?;
+                writeln!(page, "{name}{{{labels},outcome=\"{outcome}\"}} {}", count.load(Relaxed))?;
             }
         }
-        writeln!(page, "# HELP {DURATIONS} How long those requests took.\n# TYPE {DURATIONS} histogram")?;
-        for PathMetrics { path, buckets, total_us, .. } in &self.0 {
+        let name = format!("paxos_gateway_{noun}_duration_seconds");
+        writeln!(page, "# HELP {name} How long those {noun}s took.\n# TYPE {name} histogram")?;
+        for Series { labels, buckets, total_us, .. } in all {
             let mut count = 0;
             for (bound, bucket) in BOUNDS.iter().map(f64::to_string).chain(["+Inf".into()]).zip(buckets) {
                 count += bucket.load(Relaxed);
-                writeln!(page, "{DURATIONS}_bucket{{path=\"{path}\",le=\"{bound}\"}} {count}")?;
+                writeln!(page, "{name}_bucket{{{labels},le=\"{bound}\"}} {count}")?;
             }
-            writeln!(page, "{DURATIONS}_sum{{path=\"{path}\"}} {}", total_us.load(Relaxed) as f64 / 1e6)?;
-            writeln!(page, "{DURATIONS}_count{{path=\"{path}\"}} {count}")?;
+            writeln!(page, "{name}_sum{{{labels}}} {}", total_us.load(Relaxed) as f64 / 1e6)?;
+            writeln!(page, "{name}_count{{{labels}}} {count}")?;
         }
         Ok(())
     }
 }
 
-impl PathMetrics {
+impl Series {
+    /// Each label has a name and a value.
+    pub fn new(labels: &[(&str, &str)]) -> Series {
+        let escape = |value: &str| value.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
+        let labels =
+            Vec::from_iter(labels.iter().map(|(name, value)| format!("{name}=\"{}\"", escape(value))));
+        Series { labels: labels.join(","), ..Series::default() }
+    }
+
+    pub fn start(&self) -> RequestTimer<'_> {
+        RequestTimer { series: self, start: Instant::now(), outcome: Outcome::Abandoned }
+    }
+
     fn record(&self, outcome: Outcome, duration: Duration) {
         let bucket = BOUNDS.partition_point(|bound| *bound < duration.as_secs_f64());
         self.outcomes[outcome as usize].fetch_add(1, Relaxed);
@@ -111,7 +134,7 @@ impl RequestTimer<'_> {
 
 impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
-        self.metrics.record(self.outcome, self.start.elapsed());
+        self.series.record(self.outcome, self.start.elapsed());
     }
 }
 
@@ -140,10 +163,15 @@ mod tests {
     }
 
     #[test]
+    fn a_name_cannot_end_its_label() {
+        assert_eq!(Series::new(&[("name", "a\"b\\c\nd")]).labels, r#"name="a\"b\\c\nd""#);
+    }
+
+    #[test]
     fn a_bucket_includes_its_bound_and_all_shorter_requests() {
         let metrics = RequestMetrics::new(["/v1/queries"]);
         for ms in [1, 250, 20_000] {
-            metrics.0[0].record(Outcome::Ok, Duration::from_millis(ms));
+            metrics.0[0].1.record(Outcome::Ok, Duration::from_millis(ms));
         }
         let page = page(&metrics);
         for (bound, count) in [("0.0005", 0), ("0.001", 1), ("0.1", 1), ("0.25", 2), ("10", 2), ("+Inf", 3)] {

@@ -1,15 +1,17 @@
 //! Every path, and the right that it needs.
 
 use crate::access::{Access, Right, guard};
+use crate::answers::AnswerBudget;
 use crate::body::BodyBudget;
-use crate::call_gate::admit_call;
-use crate::calls::{self, Service};
+use crate::call_routes;
+use crate::calls::Service;
 use crate::cors::{self, AllowedOrigins};
 use crate::failures::FailureLog;
 use crate::follow::{ReaderPlaces, Readers, follow};
 use crate::life_cycle::LifeCycle;
+use crate::limits::REPORTS;
 use crate::reports::{Report, Reporter};
-use crate::request_metrics::RequestMetrics;
+use crate::request_metrics::{CALLS, RequestMetrics};
 use crate::submit::{Submitters, issue_ticket, resume_producer, submit};
 use crate::subscribe::subscribe;
 use crate::{Problem, json};
@@ -17,11 +19,12 @@ use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::{from_fn_with_state, map_response};
-use axum::response::{Html, IntoResponse, Response};
+use axum::response::{Html, Response};
 use axum::routing::{MethodRouter, get, post};
 use std::fmt::Write;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 const OPENAPI: &str = include_str!("openapi.json");
 const PAGE: [(&str, &str, &str); 3] = [
@@ -35,7 +38,6 @@ const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 const POLICY: &str =
     "default-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-#[derive(Default)]
 pub struct Parts {
     pub order: Option<(Arc<Submitters>, Arc<Readers>)>,
     pub service: Option<Service>,
@@ -43,10 +45,13 @@ pub struct Parts {
     /// Otherwise the learner and the replica decide that alone, which they can do sooner after a start.
     pub asks_for_readiness: bool,
     pub bodies: BodyBudget,
+    /// Reports have their own budget, so that slow callers keep no monitor out.
+    pub reports: AnswerBudget,
     pub places: ReaderPlaces,
     pub life: LifeCycle,
     pub failures: Arc<FailureLog>,
     pub timings: Arc<RequestMetrics>,
+    pub started: SystemTime,
 }
 
 pub fn all(parts: Arc<Parts>, access: &Arc<Access>, origins: AllowedOrigins) -> Router {
@@ -68,16 +73,17 @@ pub fn all(parts: Arc<Parts>, access: &Arc<Access>, origins: AllowedOrigins) -> 
             .route("/v1/producers/{id}", needs(write, post(resume_producer).with_state(submitters)));
     }
     if parts.service.is_some() {
-        let gate = from_fn_with_state(parts.life.clone(), admit_call);
         routes = routes
             .route("/v1/events", needs(read, get(subscribe)))
-            .route("/v1/commands", needs(write, post(calls::command).route_layer(gate.clone())))
-            .route("/v1/queries", needs(read, post(calls::query).route_layer(gate)));
+            .route("/v1/commands", needs(write, post(call_routes::command)))
+            .route("/v1/queries", needs(read, post(call_routes::query)));
     }
     if parts.reporter.is_some() {
         for (path, report) in [("/v1/status", Report::Status), ("/v1/members", Report::Members)] {
-            let answer =
-                move |State(parts): State<Arc<Parts>>| async move { parts.ask(report).await.map(json) };
+            let answer = move |State(parts): State<Arc<Parts>>| async move {
+                let text = parts.ask(report).await?;
+                parts.reports.respond("application/json", Ok(text.as_bytes().into()))
+            };
             routes = routes.route(path, needs(read, get(answer)));
         }
         for (path, content_type, text) in PAGE {
@@ -121,8 +127,32 @@ fn finish(routes: Router) -> Router {
         .layer(map_response(protect))
 }
 
+impl Default for Parts {
+    fn default() -> Parts {
+        let (order, service, reporter, bodies, places, life, failures, timings) = Default::default();
+        let (asks_for_readiness, reports, started) = (false, AnswerBudget::new(REPORTS), SystemTime::now());
+        Parts {
+            order,
+            service,
+            reporter,
+            asks_for_readiness,
+            bodies,
+            reports,
+            places,
+            life,
+            failures,
+            timings,
+            started,
+        }
+    }
+}
+
 impl Parts {
-    async fn ask(&self, report: Report) -> Result<String, Problem> {
+    pub fn service(&self) -> &Service {
+        self.service.as_ref().expect("only a gateway with a service has this route")
+    }
+
+    async fn ask(&self, report: Report) -> Result<Arc<str>, Problem> {
         self.reporter.as_ref().expect("only a gateway with reports has this route").ask(report).await
     }
 
@@ -168,7 +198,7 @@ async fn ready(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
     if parts.asks_for_readiness {
         parts.ask(Report::Readiness).await?;
     }
-    parts.service.as_ref().map_or(Ok(()), Service::readiness)?;
+    parts.service.as_ref().map_or(Ok(()), |service| service.calls.readiness())?;
     parts.life.check()?;
     Ok(json("{\"ready\":true}\n"))
 }
@@ -179,12 +209,20 @@ async fn statistics(State(parts): State<Arc<Parts>>) -> Response {
 }
 
 async fn metrics(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
-    let mut text = if parts.reporter.is_some() { parts.ask(Report::Metrics).await? } else { String::new() };
-    for (name, kind, help, value) in parts.statistics() {
-        let name = format!("paxos_gateway_{name}");
+    let mut text =
+        if parts.reporter.is_some() { parts.ask(Report::Metrics).await?.to_string() } else { String::new() };
+    let started = parts.started.duration_since(UNIX_EPOCH).unwrap_or_default().as_secs_f64();
+    let start =
+        ("exporter_start_time_seconds", "gauge", "When this exporter or gateway began to count.", started);
+    let own = parts.statistics().into_iter().map(|metric| ("paxos_gateway", metric));
+    for (prefix, (name, kind, help, value)) in own.chain([("paxos", start)]) {
+        let name = format!("{prefix}_{name}");
         writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")
             .expect("a string takes everything");
     }
     parts.timings.write(&mut text).expect("a string takes everything");
-    Ok(([(header::CONTENT_TYPE, METRICS_TYPE)], text).into_response())
+    if let Some(Service { commands, queries, .. }) = &parts.service {
+        CALLS.write(commands.series().chain(queries.series()), &mut text).expect("a string takes everything");
+    }
+    parts.reports.respond(METRICS_TYPE, Ok(text.into()))
 }

@@ -94,8 +94,12 @@ pub async fn submit(
     Ok(json(Bytes::from_owner(body)))
 }
 
-pub async fn issue_ticket(State(submitters): State<Arc<Submitters>>) -> Result<Response, Problem> {
-    let Submitters { feed, tickets, .. } = &*submitters;
+pub async fn issue_ticket(
+    State(submitters): State<Arc<Submitters>>,
+    body: Body,
+) -> Result<Response, Problem> {
+    let Submitters { feed, bodies, tickets, .. } = &*submitters;
+    bodies.skip(body).await;
     feed.life.admit().await?;
     let ticket = feed.life.while_serving(tickets.issue(Instant::now() + TIMEOUT)).await?;
     Ok(json(format!("{{\"ticket\":\"{ticket}\"}}\n")))
@@ -104,8 +108,10 @@ pub async fn issue_ticket(State(submitters): State<Arc<Submitters>>) -> Result<R
 pub async fn resume_producer(
     State(submitters): State<Arc<Submitters>>,
     id: Result<Path<u16>, PathRejection>,
+    body: Body,
 ) -> Result<Response, Problem> {
-    let Submitters { feed, producers, .. } = &*submitters;
+    let Submitters { feed, bodies, producers, .. } = &*submitters;
+    bodies.skip(body).await;
     let Ok(Path(id @ 0..=PRODUCER_ID_MAX)) = id else {
         return Err(Problem::malformed("a producer's id is a number from 0 to 65534"));
     };

@@ -61,6 +61,23 @@ class Values(unittest.TestCase):
             [(one.position, one.bytes) for one in read], list(zip(positions, values, strict=True))
         )
 
+    def test_a_response_says_whether_its_connection_ends(self):
+        long = b"x" * 30_000
+        for path, body, headers, status, ends in [
+            ("/v1/nowhere", long, {}, 404, True),
+            ("/v1/values?producer=7", long, {}, 400, True),
+            ("/v1/tickets", long, {}, 200, True),
+            ("/v1/tickets", b"{}", {}, 200, False),
+            ("/v1/values", long, MANY, 400, False),
+            ("/v1/nowhere", None, {}, 404, False),
+        ]:
+            with self.subTest(path), send(near, path, body, headers) as connection:
+                response = connection.getresponse()
+                response.read()
+                self.assertEqual((response.status, response.will_close), (status, ends))
+                connection.request("GET", "/v1/ready")
+                self.assertEqual(connection.getresponse().status, 200)
+
     def test_a_gateway_reads_from_its_node_under_an_id_of_its_own(self):
         def learner_ids():
             request(near, "/v1/values", b"any")

@@ -15,7 +15,7 @@ use std::net::ToSocketAddrs;
 use std::path::PathBuf;
 use std::sync::Mutex;
 
-type TypedCalls<'py> = (Option<String>, Bound<'py, PyAny>, Option<Bound<'py, PyAny>>);
+type TypedCalls<'py> = (Option<String>, [Vec<String>; 2], Bound<'py, PyAny>, Option<Bound<'py, PyAny>>);
 
 #[pyclass(frozen, module = "paxos._native")]
 pub struct Server {
@@ -26,8 +26,8 @@ pub struct Server {
 
 #[pymethods]
 impl Server {
-    /// `typed`: the name of a typed service, the function that answers its queries, and perhaps one that
-    /// redacts the replies to its commands.
+    /// `typed`: the name of a typed service, those of its commands and its queries, the function that answers
+    /// the queries, and perhaps one that redacts the replies to its commands.
     /// `allowed`: the hosts, and the origins.
     #[new]
     fn new(
@@ -41,9 +41,9 @@ impl Server {
     ) -> Result<Server, Fault> {
         let (hosts, origins) = allowed;
         let calls = match typed {
-            Some((name, answer, redact)) => {
+            Some((name, methods, answer, redact)) => {
                 let answer = Held::new(answer);
-                let calls = Calls::foreign_json(replica.share()?, name, move |machine, query| {
+                let calls = Calls::foreign_json(replica.share()?, name, methods, move |machine, query| {
                     ask(machine, &answer, query)
                 });
                 match redact.map(Held::new) {

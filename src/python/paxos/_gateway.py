@@ -55,7 +55,8 @@ def serve(
     adapter = replica._adapter
     typed = None
     if isinstance(adapter, ServiceAdapter):
-        typed = adapter.service_name, ServiceAdapter.answer, adapter.make_redactor()
+        methods = list(adapter.machine._commands), list(adapter.machine._queries)
+        typed = adapter.service_name, methods, ServiceAdapter.answer, adapter.make_redactor()
     files = None if tls is None else (os.fsdecode(tls[0]), os.fsdecode(tls[1]))
     token_file = None if tokens is None else os.fsdecode(tokens)
     hosts = [allow_hosts] if isinstance(allow_hosts, str) else list(allow_hosts)

@@ -192,7 +192,10 @@ class Server:
         cls,
         replica: Replica,
         typed: tuple[
-            str | None, Callable[[ServiceAdapter, bytes], bytes], Callable[[bytes, bytes], bytes] | None
+            str | None,
+            tuple[list[str], list[str]],
+            Callable[[ServiceAdapter, bytes], bytes],
+            Callable[[bytes, bytes], bytes] | None,
         ]
         | None,
         address: str,

@@ -1,7 +1,7 @@
 //! Why a service refuses a command, and how a reply says so.
 
 use super::json::{self, Form, Reader};
-use super::reply::{REJECTED, refuse};
+use super::reply::{LossyText, REJECTED, refuse};
 use crate::embed::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -57,17 +57,24 @@ impl Rejection {
     /// # Errors
     /// [`Error::Malformed`] when the data has another type.
     pub fn data<T: DeserializeOwned>(&self) -> Result<T, Error> {
-        json::decode(self.0.data.as_deref().unwrap_or("null").as_bytes())
+        json::decode(self.data_json().as_bytes())
             .map_err(|error| Error::Malformed(format!("the rejection's data cannot be decoded: {error}")))
+    }
+
+    /// The data as the service has written it.
+    #[doc(hidden)] // For the gateway.
+    pub fn data_json(&self) -> &str {
+        self.0.data.as_deref().unwrap_or("null")
     }
 
     /// Reads the reply of a typed service. `None`: it is no rejection.
     pub fn from_reply(reply: &[u8]) -> Option<Rejection> {
         let members = reply.starts_with(REJECTED).then(|| Reader::new(reply).members())?.ok()?;
         let member = |name| members.iter().find(|(key, _)| json::name(key) == name).map(|(_, value)| *value);
+        let text = |name| json::decode(member(name)?).ok().map(|LossyText(text)| text);
         Some(Rejection(Box::new(Grounds {
-            reason: json::decode(member("rejected")?).ok()?,
-            code: member("code").and_then(|code| json::decode(code).ok()),
+            reason: text("rejected")?,
+            code: text("code"),
             data: member("data").map(|data| String::from_utf8_lossy(data).into()),
         })))
     }
