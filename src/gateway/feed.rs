@@ -9,6 +9,7 @@ use crate::event::{Decision, Event, Origin};
 use crate::life_cycle::{Component, LifeCycle, ServingPhase};
 use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
 use crate::recent::{Boundary, RecentValues};
+use crate::retries::Searches;
 use crate::{Problem, backfill, lock};
 use end_requests::EndRequests;
 use paxos_broadcast::ProgramMask;
@@ -42,6 +43,7 @@ pub struct Feed {
     /// Each request has at most one question here.
     questions: Mutex<Vec<(u16, oneshot::Sender<ClientRecord>)>>,
     pub ends: EndRequests,
+    pub searches: Searches,
     /// One permit for each further learner that requests may open.
     pub learners: Arc<Semaphore>,
     /// One permit for each client that may be joining the cluster.
@@ -77,6 +79,7 @@ impl Feed {
             awaited: Mutex::default(),
             questions: Mutex::default(),
             ends: EndRequests::new(),
+            searches: Searches::default(),
             learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
             joins: Semaphore::new(JOINS),
             must_stop: AtomicBool::new(false),
@@ -241,6 +244,7 @@ impl Feed {
     fn restart(&self, begin: Option<Boundary>) {
         lock(&self.recent).restart(begin);
         lock(&self.awaited).clear();
+        self.searches.clear();
         self.changes.send_replace(());
     }
 }

@@ -32,6 +32,27 @@ pub async fn start(feed: &Arc<Feed>, cursor: Cursor) -> Result<mpsc::Receiver<Pi
     Ok(pieces)
 }
 
+/// Notices when a learner gets no further. One that skims the log from a checkpoint to its position delivers
+/// nothing, and on a narrow link that takes longer than a request may wait for a silent cluster.
+pub struct Headway {
+    reached: u64,
+    since: Instant,
+}
+
+impl Headway {
+    pub fn new() -> Headway {
+        Headway { reached: 0, since: Instant::now() }
+    }
+
+    pub fn has_ceased(&mut self, learner: &mut Learner) -> bool {
+        let reached = learner.undelivered().start;
+        if reached > self.reached {
+            *self = Headway { reached, since: Instant::now() };
+        }
+        self.since.elapsed() > TIMEOUT
+    }
+}
+
 struct HistoryTurn {
     feed: Arc<Feed>,
     sender: mpsc::Sender<Piece>,
@@ -48,7 +69,7 @@ impl HistoryTurn {
         if self.cursor.from == Some(Position::START) {
             learner.demand_whole_order();
         }
-        let (begun, mut progressed) = (Instant::now(), None);
+        let (begun, mut progressed, mut headway) = (Instant::now(), None, Headway::new());
         while !self.cursor.is_done() {
             let timeout = if self.chunk.is_empty() { TICK / 5 } else { Duration::ZERO };
             let mut has_sent = false;
@@ -91,7 +112,7 @@ impl HistoryTurn {
             {
                 break;
             }
-            if progressed.unwrap_or(begun).elapsed() > TIMEOUT {
+            if headway.has_ceased(&mut learner) && progressed.unwrap_or(begun).elapsed() > TIMEOUT {
                 return Err(Error::TimedOut.into());
             }
         }

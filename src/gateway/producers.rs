@@ -2,7 +2,7 @@
 
 use crate::feed::Feed;
 use crate::limits::{CLIENT_WAIT, PRODUCER_LINGER, PRODUCERS};
-use crate::search::find_decisions;
+use crate::retries::find_decisions;
 use crate::session::{Session, SessionPurpose};
 use crate::submit::Receipt;
 use crate::{Problem, lock};

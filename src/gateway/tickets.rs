@@ -9,7 +9,7 @@
 
 use crate::feed::{Feed, TICK};
 use crate::limits::{CLIENT_WAIT, FENCES, TICKET_CLIENT_LINGER, TICKET_LIFETIME, TICKETS};
-use crate::search::find_decisions;
+use crate::retries::find_decisions;
 use crate::session::{Session, SessionPurpose};
 use crate::submit::Receipt;
 use crate::{Problem, lock};

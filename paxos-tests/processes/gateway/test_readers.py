@@ -1,4 +1,4 @@
-"""Where readers start and resume: at the present, and after disks went back to snapshots."""
+"""Where readers and retries resume: at the present, far back, and after disks went back to snapshots."""
 
 import shutil
 import signal
@@ -33,6 +33,54 @@ class Present(unittest.TestCase):
             port, end = [cluster.port(3), far][number % 2], ["until=now", "limit=1"][number // 2 % 2]
             lines = request(port, f"/v1/values?last=1&{end}").lines()
             self.assertEqual([line["value"] for line in lines], [str(number)])
+
+
+class LongLog(unittest.TestCase):
+    """Each round takes more instances than lie between two checkpoints, and fills a gateway's memory."""
+
+    def fill(self, settings, rounds):
+        self.cluster = Cluster(1, settings)
+        self.addCleanup(self.cluster.close)
+        self.port, self.posts = self.cluster.port(1), []
+        for number in range(rounds):
+            ticket = request(self.port, "/v1/tickets", b"").json()["ticket"]
+            batch = f'{{"value":"{number}a"}}\n{{"value":"{number}b"}}'
+            for post in [
+                (f"/v1/values?ticket={ticket}", b"by ticket"),
+                (f"/v1/values?producer=7&sequence={2 * number}", batch, MANY),
+                (f"/v1/values?producer={100 + number}&sequence=0", b"its only value"),
+            ]:
+                self.posts.append((post, request(self.port, *post).json()["positions"]))
+            self.cluster.run("client", "8", "paxos.conf", input=(b"v" * 1000 + b"\n") * 27_000)
+
+    def retry(self, *post):
+        answers = (request(self.port, *post) for _ in range(LONG // 10))
+        return next(answer for answer in answers if answer.status < 500)
+
+    def test_a_retry_and_a_reader_find_their_values_anywhere_in_the_log(self):
+        self.fill("keep 1GiB", rounds=5)
+        for post, positions in self.posts:
+            self.assertEqual(self.retry(*post).json(), {"positions": positions, "duplicates": len(positions)})
+        for _, (first, second) in self.posts[1::3]:
+            self.assertEqual(
+                request(self.port, f"/v1/values?after={first}&limit=1").json()["position"], second
+            )
+        across = self.retry("/v1/values?producer=7&sequence=3", '{"value":"1b"}\n{"value":"2a"}', MANY)
+        self.assertEqual(across.json()["positions"], [self.posts[4][1][1], self.posts[7][1][0]])
+        other = self.retry("/v1/values?producer=7&sequence=4", b"another")
+        self.assertEqual(other.refusal(), (409, "sequence-taken"))
+
+    def test_a_retry_is_refused_only_if_its_value_is_trimmed(self):
+        self.fill("keep 64MiB", rounds=6)
+        oldest = request(self.port, "/v1/values?from=oldest&limit=1").json()["instance"]
+        are_kept = [int(positions[0].split(".")[1]) >= oldest for _, positions in self.posts]
+        self.assertEqual((are_kept[0], are_kept[-4]), (False, True))
+        for (post, positions), is_kept in zip(self.posts, are_kept, strict=True):
+            answer = self.retry(*post)
+            if is_kept:
+                self.assertEqual(answer.json()["positions"], positions)
+            else:
+                self.assertEqual(answer.refusal(), (409, "unverifiable"))
 
 
 class Checksums(unittest.TestCase):
