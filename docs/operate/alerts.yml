@@ -24,13 +24,26 @@ groups:
           description: Run `paxos status`, and follow the remedy of the first problem.
 
       # One good sample restarts a delay, so this rule adds up the seconds: 15 % of ten minutes are
-      # 90 s. Its second half ends the alert soon after the outage.
+      # 90 s. Its second half ends the alert soon after the outage. A target that has started within
+      # the window may have missed the outage, so it counts only if all have.
       - alert: PaxosUnavailable
         expr: >-
-          min by (job, cluster, namespace, app, service)
-            (rate(paxos_unavailable_seconds_total[10m]) and paxos_unavailable_seconds_total) > 0.15
-          and min by (job, cluster, namespace, app, service)
-            (rate(paxos_unavailable_seconds_total[3m]) and paxos_unavailable_seconds_total) > 0
+          (
+            min by (job, cluster, namespace, app, service) (
+              rate(paxos_unavailable_seconds_total[10m]) and paxos_unavailable_seconds_total
+              unless time() - paxos_exporter_start_time_seconds < 600
+            )
+            or max by (job, cluster, namespace, app, service)
+              (rate(paxos_unavailable_seconds_total[10m]) and paxos_unavailable_seconds_total)
+          ) > 0.15
+          and (
+            min by (job, cluster, namespace, app, service) (
+              rate(paxos_unavailable_seconds_total[3m]) and paxos_unavailable_seconds_total
+              unless time() - paxos_exporter_start_time_seconds < 180
+            )
+            or max by (job, cluster, namespace, app, service)
+              (rate(paxos_unavailable_seconds_total[3m]) and paxos_unavailable_seconds_total)
+          ) > 0
         labels: {severity: critical}
         annotations:
           summary: >-
@@ -77,7 +90,7 @@ groups:
         annotations:
           summary: >-
             The cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}
-            has had replicas, and none is heard.
+            has a service of which no replica is heard.
           description: Start the program of the service. `paxos status` has further advice.
 
       - alert: PaxosDataAtRisk
@@ -223,8 +236,9 @@ groups:
           summary: "The archive {{ $labels.archive }} on {{ $labels.instance }} is not current."
           description: A restore would lose the newest values. Start the archiver, or read its log if it runs.
 
+      # A new run of the archiver begins with 0, so the rule looks at the earlier runs too.
       - alert: PaxosArchiveErrors
-        expr: increase(paxos_archive_failures_total[1h]) + increase(paxos_archive_gaps_total[1h]) > 0
+        expr: time() - (max_over_time(paxos_archive_last_error_timestamp_seconds[1h]) > 0) < 3600
         labels: {severity: warning}
         annotations:
           summary: "The archive {{ $labels.archive }} on {{ $labels.instance }} has had a failure or a gap."

@@ -10,6 +10,9 @@ rule_files:
 scrape_configs:
   # Give each cluster its own job, with a name that begins with "paxos".
   - job_name: paxos
+    # A gateway beyond loopback demands one of its read tokens. An exporter ignores the token.
+    # authorization:
+    #   credentials_file: read-token
     static_configs:
       # List each `paxos exporter` and each gateway of the cluster, as in ["db1:9464", "db2:9464"].
       - targets: ["127.0.0.1:9464"]

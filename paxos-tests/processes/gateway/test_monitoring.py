@@ -132,6 +132,17 @@ class Rules(unittest.TestCase):
         inputs = [self.MONITORED, series(name, "0x10 60+60x5"), series(name, "0x10 stale", "dead")]
         self.check(inputs, expect_alerts(12.5, "PaxosUnavailable"))
 
+    def test_an_outage_shows_although_a_target_that_missed_it_is_back(self):
+        name, start = "paxos_unavailable_seconds_total", "paxos_exporter_start_time_seconds"
+        returned = [series(name, "0x20 stale _ 0x9", "node"), series(start, "0x20 stale _ 1370x9", "node")]
+        replaced = [series(name, "_x23 0x9", "pod"), series(start, "_x23 1370x9", "pod")]
+        for witness_start in "0x32", "_x18 1070x14":  # In the second case every target is young.
+            witness = [self.MONITORED, series(name, "0x20 60 120 150x9"), series(start, witness_start)]
+            for other in returned, replaced:
+                self.check(witness + other, expect_alerts(24.5, "PaxosUnavailable"), expect_alerts(28))
+            share = expression(PANELS["Time without service"]["targets"][0])
+            self.check(witness + returned, expect(f"({share}) > bool 0.5", 23.5, ("{}", 1)))
+
     def test_failovers_restarts_and_a_cut_off_exporter_add_up_to_no_alert(self):
         name = "paxos_unavailable_seconds_total"
         inputs = [self.MONITORED, series(name, "0 6x3 12x3 60x20 _ 0x10"), series(name, "0+60x24", "cut")]
@@ -174,9 +185,11 @@ class Rules(unittest.TestCase):
             self.check(stopped, expect_no_alert_until(14), expect_alerts(40, "PaxosArchiveStale"))
         moved = [archive(current, "0+60x10 stale"), archive(current, "_x11 660+60x30", "next")]
         self.check([self.MONITORED, *moved], expect_no_alert_until(40))
-        errors = [archive("failures_total", "0x9"), archive("gaps_total", "0x4 1x4")]
-        warning = expect_alerts(9, "PaxosArchiveErrors")
-        self.check([self.MONITORED, *errors], expect_no_alert_until(4), warning)
+        # The archiver restarts without an error in minute 20, and with one in minute 80.
+        errors = [archive("last_error_timestamp_seconds", "0x4 290x14 0x59 4790x69")]
+        errors += [series("paxos_healthy", "1x150")]
+        warning = [expect_alerts(minute, "PaxosArchiveErrors") for minute in (5, 60, 80)]
+        self.check(errors, expect_no_alert_until(4), *warning, expect_alerts(66), expect_alerts(141))
 
     def test_on_kubernetes_no_healthy_release_hides_another(self):
         for labels in annotated, operated:
@@ -266,6 +279,20 @@ class Rules(unittest.TestCase):
             expect_panel("Leader", 10, ('{id="1"}', 1)),
         )
 
+    def test_a_tile_without_data_has_a_text_and_is_red_only_if_that_is_a_fault(self):
+        """Grafana gives such a tile the colour of a mapping of null, or else that of its lowest threshold."""
+        red = set()
+        for title, panel in PANELS.items():
+            if panel["type"] == "stat":
+                field = panel["fieldConfig"]["defaults"]
+                mapped = [
+                    one["options"]["result"] for one in field.get("mappings", []) if one["type"] == "special"
+                ]
+                if [*mapped, *field["thresholds"]["steps"]][0]["color"] == "red":
+                    red.add(title)
+                self.assertTrue(field["noValue"] and panel["options"]["textMode"] != "name", title)
+        self.assertEqual(red, {"Healthy", "Nodes that may fail", "Leader"})
+
     def test_only_graphs_look_into_the_past(self):
         for title, panel in PANELS.items():
             for target in panel["targets"]:
@@ -313,6 +340,14 @@ def answers(port, path, text):
 wait = Waiter(timeout=300, pause=1)
 
 
+def start_prometheus(cluster, configuration):
+    (cluster.path / "prometheus.yml").write_text(configuration)
+    shutil.copy(SHIPPED / "alerts.yml", cluster.path)
+    options = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]
+    cluster.spawn("prometheus", ["prometheus", *options, f"--web.listen-address=127.0.0.1:{PROMETHEUS}"])
+    wait("Prometheus is ready", lambda: answers(PROMETHEUS, "/-/ready", b"Ready"))
+
+
 @unittest.skipUnless(shutil.which("prometheus"), "prometheus is missing")
 class Failover(unittest.TestCase):
     def setUp(self):
@@ -331,11 +366,7 @@ class Failover(unittest.TestCase):
         # A gateway serves the same metrics, and many users scrape it in another job.
         gateway = {"job_name": "gateways", "static_configs": [{"targets": [f"127.0.0.1:{cluster.port(3)}"]}]}
         shipped = (SHIPPED / "prometheus.yml").read_text()
-        (cluster.path / "prometheus.yml").write_text(f"{shipped}  - {json.dumps(gateway)}\n")
-        shutil.copy(SHIPPED / "alerts.yml", cluster.path)
-        options = ["--config.file=prometheus.yml", "--storage.tsdb.path=tsdb"]
-        cluster.spawn("prometheus", ["prometheus", *options, f"--web.listen-address=127.0.0.1:{PROMETHEUS}"])
-        wait("Prometheus is ready", lambda: answers(PROMETHEUS, "/-/ready", b"Ready"))
+        start_prometheus(cluster, f"{shipped}  - {json.dumps(gateway)}\n")
 
     def archive_metrics(self):
         file = self.cluster.path / "archive.prom"
@@ -391,3 +422,19 @@ class Failover(unittest.TestCase):
             self.cluster.start(id)
         wait("the alerts clear", lambda: shown("Healthy") == [1] and set(firing()) <= {"PaxosUnavailable"})
         self.assertEqual((shown("Nodes that may fail"), len(shown("Leader"))), ([1], 1))
+
+
+@unittest.skipUnless(shutil.which("prometheus"), "prometheus is missing")
+class Tokens(unittest.TestCase):
+    def test_the_commented_lines_let_one_job_scrape_a_guarded_gateway_and_an_exporter(self):
+        cluster, token = Cluster(1), "r" * 16
+        self.addCleanup(cluster.close)
+        (cluster.path / "tokens").write_text(f"read {token}\n")
+        (cluster.path / "read-token").write_text(f"{token}\n")
+        port = cluster.gateway(2, "--tokens=tokens")
+        cluster.spawn("exporter", [cluster.program, "exporter", "paxos.conf"])
+        text = (SHIPPED / "prometheus.yml").read_text().replace("15s", "1s")
+        text = re.sub(r"# (global|  scrape_interval|authorization|  credentials_file)", r"\1", text)
+        text = text.replace('["127.0.0.1:9464"]', f'["127.0.0.1:9464", "127.0.0.1:{port}"]')
+        start_prometheus(cluster, text)
+        wait("both are scraped", lambda: len(ask("query", query="paxos_healthy")["result"]) == 2)

@@ -74,6 +74,7 @@ struct ArchiverHost<'a> {
     steady: (u64, Instant),
     /// When the metrics were written last, and whether that worked.
     reported: (Instant, bool),
+    last_error: metrics::LastError,
 }
 
 pub fn run(args: &FollowArgs, conf: Conf, path: &Path, log_only: bool) -> Result<(), CommandError> {
@@ -103,6 +104,7 @@ pub fn run(args: &FollowArgs, conf: Conf, path: &Path, log_only: bool) -> Result
         has_hung_up,
         steady: (0, Instant::now()),
         reported: (Instant::now(), true),
+        last_error: metrics::LastError::default(),
     };
     let mut outcome = Ok(());
     while outcome.is_ok() && !interrupt::is_interrupted() {
@@ -308,7 +310,7 @@ impl ArchiverHost<'_> {
         else {
             return;
         };
-        let written = metrics::write(file, self.path, self.archiver.health());
+        let written = metrics::write(file, self.path, self.archiver.health(), &mut self.last_error);
         if let (Err(error), true) = (&written, self.reported.1) {
             log::warn!(target: "paxos", "cannot write the metrics to {}: {error}", file.display());
         }

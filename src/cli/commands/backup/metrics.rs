@@ -4,10 +4,28 @@
 
 use paxos_core::procedures::archive::ArchiverHealth;
 use std::path::Path;
+use std::time::UNIX_EPOCH;
 use std::{fs, io};
 
-pub fn write(path: &Path, archive: &Path, health: ArchiverHealth) -> io::Result<()> {
+/// When the count of gaps and failures last rose. The counts alone hide a gap right after a restart, because
+/// Prometheus may see 1 before the restart and 1 after it.
+#[derive(Default)]
+pub struct LastError {
+    count: u64,
+    seconds: u64,
+}
+
+pub fn write(
+    path: &Path,
+    archive: &Path,
+    health: ArchiverHealth,
+    last_error: &mut LastError,
+) -> io::Result<()> {
     let ArchiverHealth { current, oldest, last_full, bytes, gaps, failures } = health;
+    if gaps + failures > last_error.count {
+        *last_error =
+            LastError { count: gaps + failures, seconds: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs() };
+    }
     let label = archive.display().to_string().replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n");
     let metrics = [
         (
@@ -20,6 +38,11 @@ pub fn write(path: &Path, archive: &Path, health: ArchiverHealth) -> io::Result<
         ("size_bytes", bytes, "The size of the finished files."),
         ("gaps_total", gaps, "How often trimming has overtaken the archiver."),
         ("failures_total", failures, "Failed writes, failed full backups and damaged files."),
+        (
+            "last_error_timestamp_seconds",
+            last_error.seconds,
+            "When this run last had a gap or a failure, or 0.",
+        ),
     ];
     let text = metrics.map(|(name, value, help)| {
         let (name, kind) =
