@@ -270,24 +270,6 @@ fn a_backup_of_a_trimmed_log_brings_back_the_state_and_the_sessions() {
 }
 
 #[test]
-fn a_trimmed_log_of_level_1_is_no_backup_without_a_state() {
-    let cluster = Cluster::with("1", "heartbeat 100ms\nsuspect 1s\nkeep 16MiB\n");
-    let (_servers, file) = (start(&cluster), path(&cluster, "backup"));
-    // A leader that has heard the client of `paxos migrate` leaves a new log at level 1.
-    let migration = paxos::Client::start(&Config::load(cluster.conf()).unwrap(), wire::MIGRATION).unwrap();
-    migration.resume_after(PATIENCE).unwrap();
-    drop(migration);
-    let filler = ("x".repeat(99_999) + "\n").repeat(250);
-    until(|| {
-        cluster.client(1, &filler, &[]).succeeds();
-        let described = backup(&cluster, &[&file, "--log-only"]).succeeds().stdout;
-        let described = String::from_utf8(described).expect("text");
-        if described.contains("no longer had") { Ok(()) } else { Err(described) }
-    });
-    refuses(backup(&cluster, &[&file]).ends(), 66, "protocol level 1");
-}
-
-#[test]
 fn an_output_file_gets_each_value_once_across_kills_rotations_and_a_migration() {
     let [old, new] = [(); 2].map(|()| Cluster::with("1", TIMES));
     let _servers = (start(&old), start(&new));

@@ -13,7 +13,6 @@ import paxos
 import pydantic
 import pytest
 from machines import LONG
-from paxos._typed._door import Ruling
 from paxos._typed.conversion._messages import Rules
 from paxos.remote import Remote
 from paxos.testing import Fixture, simulate
@@ -98,7 +97,7 @@ def test_a_validator_runs_once_and_no_replay_depends_on_it(config, family):
         return replica.read(lambda keeper: [item.number for item in keeper.items], LONG)
 
     with paxos.Replica(config, 2, "first", keeper_of(records(double)[family])) as first:
-        first.call(add({"number": 1}), LONG)  # Until now, the door could not know the protocol level.
+        first.call(add({"number": 1}), LONG)
         seen.clear()
         key = paxos.RequestId.from_key("key")
         assert first.call(add({"number": 3}), LONG, request_id=key) == b'{"ok":2}'
@@ -177,11 +176,6 @@ def test_a_query_validates_its_arguments_once_on_every_path():
     assert fixture.read(lambda state: state._answer(b'{"outer":{"number":1}}')) == b'{"ok":2}'
     with pytest.raises(paxos.Malformed, match="number: Input should be greater than 0"):
         echo.outer(0)
-    keeper = echo._keeper_  # Below level 5, a command gets its caller's own value.
-    keeper.door.is_trusted = False
-    keeper.set_recorded(True, keeper.shape.replace('"grammar":1,', ""))
-    assert echo.outer(1) == 1
-    assert fixture.read(lambda state: state._answer(b'{"outer":{"number":1}}')) == b'{"ok":1}'
 
 
 def test_the_door_draws_defaults_for_all_replicas_and_a_retry_is_still_a_retry(config):
@@ -221,20 +215,6 @@ def test_a_tagged_union_arrives_as_itself(tags):
         keeper.add(entry)
         assert keeper.items[-1] == entry
     assert keeper.items[0].model_fields_set == {"cents"}
-
-
-def test_below_level_5_only_what_every_replica_decodes_is_marked():
-    @dataclasses.dataclass
-    class Order:
-        id: uuid.UUID = dataclasses.field(default_factory=uuid.uuid4)
-
-    for hint, item, is_validated in [
-        (Order, {"id": "0" * 32}, True),
-        (Order, {}, False),
-        (Literal[Kind.IN], "in", False),
-    ]:
-        judgement = prepared(keeper_of(hint))._keeper_.door.judge(add(item).replace(b" ", b""))
-        assert (judgement.ruling, judgement.is_validated) == (Ruling.NORMALIZED, is_validated)
 
 
 def test_a_record_that_json_cannot_hold_is_built_by_each_replica_and_named(caplog):

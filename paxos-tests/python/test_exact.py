@@ -14,14 +14,11 @@ import paxos
 import pydantic
 import pytest
 from machines import LONG
-from ordinary import CONSTRUCTORS, Cash, changed, describe, model
+from ordinary import Cash, changed, describe, model
 from paxos._typed._adapter import ServiceAdapter
-from paxos._typed._door import Ruling
-from paxos._typed.conversion._messages import Rules
 from paxos._typed.kit._kit_door import KitDoor
 from paxos.testing import Fixture
 from test_door import add, keeper_of
-from test_services import prepared
 
 
 def poll_with(*fields, check=lambda poll: None):
@@ -83,17 +80,6 @@ def test_a_caller_cannot_send_an_exact_form():
     fixture = Fixture(keeper := keeper_of(poll_with()))
     exact = keeper._keeper_.door.judge(add({"answers": "a"})).exact
     assert b"$exact" in exact and b"malformed" in fixture.call(exact) and not keeper.items
-
-
-def test_at_level_5_no_replica_validates_and_the_door_warns_once(caplog):
-    keeper = prepared(keeper_of(CONSTRUCTORS["Counter"][0]))
-    for _ in range(2):
-        ruling, normal, *_ = keeper._keeper_.door.judge(add({"value": "a"}))
-        assert ruling is Ruling.NORMALIZED
-        keeper._dispatch(Rules.JUDGED, normal)
-    (warning,) = caplog.messages
-    assert "item.votes is the Counter Counter({'a': 1}), but would arrive as the dict {'a': 1}" in warning
-    assert "paxos upgrade" in warning
 
 
 def test_the_door_draws_the_defaults_of_a_command_that_each_replica_validates(config):

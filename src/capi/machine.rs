@@ -129,17 +129,15 @@ impl Machine {
     }
 
     pub unsafe fn of(service: *const paxos_service) -> Result<Machine, Fault> {
-        // SAFETY: as the caller promises. Every version of the struct begins with its size.
+        // SAFETY: as the caller promises. The struct begins with its size.
         let size = unsafe { *arg(service.cast::<usize>(), "service")? };
-        let size_in_0_3 = mem::offset_of!(paxos_service, service_name);
-        let size_in_0_6 = mem::offset_of!(paxos_service, on_batch_end);
-        if ![size_in_0_3, size_in_0_6, size_of::<paxos_service>()].contains(&size) {
-            return Err(Fault::invalid("`size` is not the `sizeof(paxos_service)` of this library"));
+        if size != size_of::<paxos_service>() {
+            return Err(Fault::invalid(
+                "`size` is not the `sizeof(paxos_service)` of this library; compile the program with its paxos.h",
+            ));
         }
-        // SAFETY: zero is a null pointer, or a missing function.
-        let mut whole: paxos_service = unsafe { mem::zeroed() };
-        // SAFETY: the caller's struct has that size, and this one begins with the same fields.
-        unsafe { service.cast::<u8>().copy_to_nonoverlapping((&raw mut whole).cast(), size) };
+        // SAFETY: the caller's struct has the size of this one.
+        let whole = unsafe { service.read() };
         // SAFETY: the caller passes a string, or null.
         let name = (!whole.service_name.is_null()).then(|| unsafe { CStr::from_ptr(whole.service_name) });
         Ok(Machine { name: name.map(|name| name.to_string_lossy().into()), ..Machine::new(whole, true)? })

@@ -97,9 +97,7 @@ mod tests {
         assert_eq!(
             json(&findings[2..]),
             json!([{"severity": "warning", "kind": "slow", "message": "the disk is slow",
-                    "advice": "see what else uses it",
-                    "code": "slow", "name": "slow", "problem": false, "what": "the disk is slow",
-                    "todo": "see what else uses it", "do": "see what else uses it"}])
+                    "advice": "see what else uses it"}])
         );
     }
 

@@ -121,7 +121,7 @@ fn follow(
     }
 }
 
-/// Where a new node asks for the configuration, as a single address. Release 0.4.0 takes no more for `--join`.
+/// Where a new node asks for the configuration, as a single address.
 pub fn seed(conf: &Conf, outcome: &MemberOutcome) -> String {
     let voters = outcome.list.voters().chain(&outcome.predecessors);
     let node = voters.clone().find(|node| Some(node.id) == outcome.leader).or(voters.clone().next());

@@ -7,7 +7,7 @@ use super::script::{Counter, Crash, DiskFate, Expectation, Moment, Script, Sente
 use super::story::Seconds;
 use super::world::{Counts, World, save};
 
-use wire::{Ballot, Control, Role, level};
+use wire::{Ballot, Control, Role};
 
 impl World {
     /// Performs a script to its end, or to the first failure.
@@ -146,13 +146,12 @@ impl World {
             Sentence::Format(format) => self.conditions.view.format = *format,
             Sentence::From(from) => self.conditions.view.from = *from,
             Sentence::Recover(some) => self.recover(&self.with_siblings(some)),
-            Sentence::Level(level) => {
-                self.conditions.level = *level;
-                self.conditions.oldest_level =
-                    self.conditions.oldest_level.min(level.unwrap_or(level::HIGHEST));
+            Sentence::Levels(levels) => {
+                (self.conditions.levels, self.conditions.mixes_releases) = (levels.clone(), false)
             }
+            Sentence::AnyLevel => self.conditions.mixes_releases = true,
             Sentence::RaiseLevel(who) => self.instruct(*who, |process| {
-                learner_of(&mut process.node).request(Control::Raise { level: process.level })
+                learner_of(&mut process.node).request(Control::Raise { level: *process.levels.end() })
             }),
             Sentence::ReleaseLog(who) => self.instruct(*who, |process| {
                 let service = process.replica.as_ref().map(|replica| replica.name()).unwrap_or_default();

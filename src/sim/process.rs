@@ -38,8 +38,8 @@ pub struct Process {
     pub replica: Option<Box<ReplicaHost>>,
     pub tag: NodeTag,
     pub clock: DriftingClock,
-    /// The highest protocol level of its release.
-    pub level: u8,
+    /// The live protocol levels of its release.
+    pub levels: core::ops::RangeInclusive<u8>,
     /// It runs an acceptor and a proposer together.
     pub is_node: bool,
     /// The size of each receive buffer, and how many packets all of them have dropped.

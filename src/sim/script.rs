@@ -70,7 +70,8 @@
 //! rehearse a restart of acceptors with 3 flipped bits        (from copies of their disks)
 //! acceptor 1, proposer 2, clients recover                    (they are well and hear each other; other faults stay)
 //! waits end after 500 events    pass 2s                      (a wait that never ends early)
-//! programs have level 1         programs have any level      (the release of those who start from now on)
+//! programs have level 5         programs have levels 3 to 6  (the live levels of those who start from now on)
+//! programs have any level                                    (each start draws between those and the usual ones)
 //! learner 1 raises the level    learner 1 releases the log   (as `paxos upgrade` and `paxos release` do)
 //! learner 1 saves               learners save on demand      (as replicas; the latter from their next start on)
 //! nodes 1 2 3                                                (before anybody starts: the roles with each id share a process)
@@ -563,8 +564,9 @@ pub enum Sentence {
     From(Option<Position>),
     /// The faults of these processes end, and those of the links between them. All others stay.
     Recover(Vec<Who>),
-    /// The protocol level of those who start from now on. `None`: any.
-    Level(Option<u8>),
+    /// The live protocol levels of those who start from now on.
+    Levels(core::ops::RangeInclusive<u8>),
+    AnyLevel,
     RaiseLevel(Who),
     ReleaseLog(Who),
     Save(Who),

@@ -140,10 +140,10 @@ pub(super) struct Conditions {
     pub view: LearnerView,
     /// Where clients and learners draw their ids from.
     pub auto_ids: core::ops::Range<u16>,
-    /// The highest protocol level of their release. `None`: each start draws one.
-    pub level: Option<u8>,
-    /// The lowest level that the scenario has named. A start that draws its level takes this or the highest.
-    pub oldest_level: u8,
+    /// The live protocol levels of their release.
+    pub levels: core::ops::RangeInclusive<u8>,
+    /// Each start draws between that release and this one.
+    pub mixes_releases: bool,
 }
 
 /// The first one's.
@@ -252,8 +252,8 @@ impl World {
                 is_named: false,
                 has_long_entries: false,
                 nodes: Vec::new(),
-                level: Some(wire::level::HIGHEST),
-                oldest_level: wire::level::HIGHEST,
+                levels: wire::level::LOWEST..=wire::level::HIGHEST,
+                mixes_releases: false,
                 view: LearnerView::default(),
                 auto_ids: AUTO_IDS,
             },

@@ -233,7 +233,7 @@ impl<'a> Batch<'a> {
     #[inline]
     pub fn parse(bytes: &'a [u8]) -> Option<Batch<'a>> {
         let mut entries = Entries(bytes);
-        if Batch(bytes).level() > level::BASE {
+        if Batch(bytes).level() > level::stored::BASE {
             entries.next().filter(|entry| control::is_well_formed(entry) || MemberList::is_entry(entry))?;
         }
         while !entries.0.is_empty() {
@@ -254,7 +254,7 @@ impl<'a> Batch<'a> {
     pub fn level(self) -> u8 {
         match EntryHeader::ref_from_prefix(self.0) {
             Ok((first, fields)) if first.ends.get() >= CONTROL => control::level_of(first.ends.get(), fields),
-            _ => level::BASE,
+            _ => level::stored::BASE,
         }
     }
 

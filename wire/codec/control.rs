@@ -25,11 +25,11 @@ const PIECE_OF_LEVEL_6: u16 = CONTROL | 0x70;
 /// Otherwise an older one could begin at a checkpoint, and skip the entry that raised the level.
 pub fn piece_marker(level: u8) -> u16 {
     match level {
-        ..=level::BASE => 0,
-        level::CONTROLS => CONTROL,
-        level::MEMBERS => PIECE_OF_LEVEL_3,
-        level::SHAPES => PIECE_OF_LEVEL_4,
-        level::RECOVERIES => PIECE_OF_LEVEL_5,
+        ..=level::stored::BASE => 0,
+        level::stored::CONTROLS => CONTROL,
+        level::stored::MEMBERS => PIECE_OF_LEVEL_3,
+        level::stored::SHAPES => PIECE_OF_LEVEL_4,
+        level::stored::RECOVERIES => PIECE_OF_LEVEL_5,
         _ => PIECE_OF_LEVEL_6,
     }
 }
@@ -46,12 +46,12 @@ fn is_piece(ends: u16) -> bool {
 /// The level that a program needs to parse an entry whose `ends` is at least [`CONTROL`].
 pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
     match (ends - CONTROL, fields) {
-        (1, [level, ..]) => level::CONTROLS.max(*level),
+        (1, [level, ..]) => level::stored::CONTROLS.max(*level),
         _ if ends == LIST_ENTRY => MemberList::level_of(fields),
-        _ if ends < PIECE_OF_LEVEL_3 => level::CONTROLS,
-        _ if ends < PIECE_OF_LEVEL_4 => level::MEMBERS,
-        _ if ends < PIECE_OF_LEVEL_5 => level::SHAPES,
-        _ if ends < PIECE_OF_LEVEL_6 => level::RECOVERIES,
+        _ if ends < PIECE_OF_LEVEL_3 => level::stored::CONTROLS,
+        _ if ends < PIECE_OF_LEVEL_4 => level::stored::MEMBERS,
+        _ if ends < PIECE_OF_LEVEL_5 => level::stored::SHAPES,
+        _ if ends < PIECE_OF_LEVEL_6 => level::stored::RECOVERIES,
         _ => level::RULES,
     }
 }
@@ -173,7 +173,7 @@ impl Control {
     /// What an entry says, if it is a control entry that this program understands.
     pub fn of(entry: &Entry<'_>) -> Option<Control> {
         match Control::decode(entry.ends.checked_sub(CONTROL)?, entry.piece)? {
-            Control::Raise { level } if !(level::CONTROLS..=level::HIGHEST).contains(&level) => None,
+            Control::Raise { level } if !(level::stored::CONTROLS..=level::HIGHEST).contains(&level) => None,
             Control::ServiceSaved { service, .. } | Control::ServiceRelease { service, .. }
                 if !service.is_named() =>
             {
@@ -206,7 +206,7 @@ mod tests {
     use super::*;
     use crate::{Batch, LISTED, PACKET_MAX};
 
-    const RAISE: Control = Control::Raise { level: level::CONTROLS };
+    const RAISE: Control = Control::Raise { level: level::stored::CONTROLS };
 
     #[test]
     fn a_control_entry_is_read_back_and_fails_the_check_of_level_1() {
@@ -218,7 +218,7 @@ mod tests {
         for control in [RAISE].into_iter().chain(others) {
             let bytes = control.to_batch();
             let batch = Batch::parse(&bytes).unwrap();
-            assert_eq!((batch.control(), batch.level()), (Some(control), level::CONTROLS));
+            assert_eq!((batch.control(), batch.level()), (Some(control), level::stored::CONTROLS));
             let entry = batch.entries().next().unwrap();
             assert!(!entry.is_well_formed(), "no client can submit it");
             assert!(entry.ends > LISTED && usize::from(entry.ends - LISTED) > PACKET_MAX, "too long a list");
@@ -229,8 +229,11 @@ mod tests {
     #[test]
     fn the_raise_to_level_3_and_its_checkpoints_need_that_level() {
         let level_of = |bytes: &[u8]| Batch::parse(bytes).unwrap().level();
-        assert_eq!(level_of(&Control::Raise { level: level::MEMBERS }.to_batch()), level::MEMBERS);
-        for level in level::CONTROLS..=level::HIGHEST {
+        assert_eq!(
+            level_of(&Control::Raise { level: level::stored::MEMBERS }.to_batch()),
+            level::stored::MEMBERS
+        );
+        for level in level::stored::CONTROLS..=level::HIGHEST {
             assert_eq!(level_of(&batch(piece_marker(level) - CONTROL, &[b"state"])), level);
             assert!(!is_control(piece_marker(level)));
         }

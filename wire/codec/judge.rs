@@ -368,7 +368,7 @@ impl Judge {
                 return;
             }
             // Later releases report a replica's saved position, which can be less than it has delivered.
-            (Body::Report(body), Role::Learner) if start.level == Some(crate::level::BASE) => {
+            (Body::Report(body), Role::Learner) if start.level == Some(crate::level::stored::BASE) => {
                 ("delivered<", body.delivered_until.get())
             }
             _ => return,

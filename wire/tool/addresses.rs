@@ -71,7 +71,9 @@ fn listeners(group: Role) -> &'static [Role] {
 fn group_of(packet: &Packet) -> Option<Role> {
     match packet.body {
         // A question, or a greeting with a higher level, also goes to the groups of other roles.
-        Body::Hello(hello, ..) if packet.has(flags::ASK) || hello.level() != Some(level::BASE) => None,
+        Body::Hello(hello, ..) if packet.has(flags::ASK) || hello.level() != Some(level::stored::BASE) => {
+            None
+        }
         Body::Hello(..) => Some(packet.sender.role),
         // A learner asks the proposers or the other learners.
         Body::CatchUp(..) if packet.sender.role == Role::Learner => None,

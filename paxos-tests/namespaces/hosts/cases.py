@@ -39,17 +39,11 @@ def neighbour(lab, program=PAXOS):
     await_members(members)
     order = red[2].submit(ours, "first\n")
     red[0].kill()
-    # A process of the previous release joins the first log that it hears of.
-    paused = members[2:] if program != PAXOS else []
-    for member in paused:
-        member.send_signal(signal.SIGSTOP)
     newcomers = start_cluster(blue, theirs, program)
     members = members[2:] + newcomers
     foreign = blue[2].submit(theirs, "blue\n", program)
     await_members(newcomers)
     red[0].processes[-1].logs("in ballot")
-    for member in paused:
-        member.send_signal(signal.SIGCONT)
     for n in range(5):
         order += red[2].submit(ours, f"red {n}\n")
     members[0].logs("belongs to another cluster")

@@ -323,10 +323,9 @@ static void replies_wait_for_the_end_of_their_batch(void) {
     paxos_bytes reply;
     assert(paxos_call(replica, "x", 1, LONG, &reply) == PAXOS_ENDED && strstr(paxos_error(), "`on_batch_end`: it has returned 5"));
     paxos_replica_close(replica);
-    s = (state){0}, service.size = offsetof(paxos_service, on_batch_end); /* as a program of release 0.6 has it */
-    replica = paxos_node_replica(node, &service);
-    assert(replica && call(replica, NULL, "x") == 22);
-    paxos_replica_close(replica), paxos_node_close(node);
+    s = (state){0}, service.size = offsetof(paxos_service, on_batch_end);
+    assert(!paxos_node_replica(node, &service) && strstr(paxos_error(), "compile"));
+    paxos_node_close(node);
 }
 
 static void a_signal_that_is_blocked_after_opening_waits_under_load(void) {

@@ -95,7 +95,7 @@ const HEARTBEAT: u64 = 2_000_000_000;
 
 /// These acceptors match no logs. One that does only ignores packets meanwhile, which the model may lose anyway.
 fn outbox(setup: &Setup) -> Outbox {
-    Outbox::new(LAYOUT, setup.me).with_host(|host| host.level = wire::level::LOG_DIGESTS - 1)
+    Outbox::new(LAYOUT, setup.me).with_host(|host| host.matches_logs = false)
 }
 
 impl<'a> Process<'a> {

@@ -7,9 +7,8 @@ from typing import NamedTuple
 
 from simulator import simulate
 
-# simulated/roles/mistakes.rs runs the same files at the same levels.
+# simulated/roles/mistakes.rs runs the same files.
 FILES = ["paxos-tests/simulated/roles/mistakes.txt", "src/sim/adversary/openings.txt"]
-LEVELS = [3, 1]
 
 
 class Scenario(NamedTuple):
@@ -18,11 +17,7 @@ class Scenario(NamedTuple):
     script: str
 
     def failure(self, paxos: Path, bug: str | None) -> str:
-        for level in LEVELS:
-            script = f"programs have level {level}; {self.script}"
-            if failure := simulate(paxos, bug, "--seed", self.seed, "--script", script).failure:
-                return failure
-        return ""
+        return simulate(paxos, bug, "--seed", self.seed, "--script", self.script).failure
 
     def problem(self, paxos: Path) -> str | None:
         """Why this scenario does not catch its bug."""

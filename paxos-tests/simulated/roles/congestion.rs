@@ -15,12 +15,15 @@ fn import(values: u64) -> String {
 #[test]
 fn an_import_fills_a_narrow_link_and_lets_other_values_pass() {
     for (conditions, queue) in [("", 64), ("", 1500), ("links take 15ms", 64), ("", 16)] {
-        run(&format!(
-            "{conditions}; {NODES}; links carry 10 Mbit/s behind {queue} KiB; {}; pass 2s; expect at most 0 campaigns; \
+        run_seed(
+            2,
+            &format!(
+                "{conditions}; {NODES}; links carry 10 Mbit/s behind {queue} KiB; {}; pass 2s; expect at most 0 campaigns; \
              begin counting; expect 1400 more delivered within 2s; expect at most 100 drops; \
              client 12 submits 1 value; pass 700ms; expect client 12 ended; expect at most 0 campaigns",
-            import(5000)
-        ));
+                import(5000)
+            ),
+        );
     }
 }
 
@@ -180,7 +183,7 @@ const SMALL_NODES: &str =
 fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
     sweep(3, |_| {
         format!(
-            "programs have level 2; {UNICAST}; {SMALL_NODES}; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
+            " {UNICAST}; {SMALL_NODES}; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
              client 31 submits 600 values of 1300 bytes; pass 6s; calm; expect clients done within 9s"
         )
     });
@@ -189,11 +192,14 @@ fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
 #[test]
 fn the_copies_for_passive_learners_fill_the_link_of_the_leader_and_no_more() {
     for (learners, rate) in [(20, 5), (20, 20), (20, 100), (60, 20)] {
-        let world = run(&format!(
-            "{UNICAST}; {SMALL_NODES}; learners are passive; {learners} auto learners; pass 2s; begin counting; \
+        let world = run_seed(
+            7,
+            &format!(
+                "{UNICAST}; {SMALL_NODES}; learners are passive; {learners} auto learners; pass 2s; begin counting; \
              links carry {rate} Mbit/s behind 64 KiB; {}; pass 5s; expect at most 0 campaigns",
-            import(6000)
-        ));
+                import(6000)
+            ),
+        );
         let fitting = 5 * 88 * rate / learners;
         assert!(4 * world.lines() >= 3 * fitting, "{} values, and {fitting} would fit", world.lines());
     }

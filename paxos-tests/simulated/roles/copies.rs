@@ -30,9 +30,9 @@ fn a_node_that_boots_with_another_order_sets_its_log_aside() {
 }
 
 #[test]
-fn logs_are_matched_before_the_level_is_raised() {
+fn logs_below_the_lowest_live_level_are_matched_too() {
     has_set_one_log_aside(&run(&format!(
-        "programs have level 5; {QUICK} {THREE} {SNAPSHOTS} programs have level 6; crash acceptor 3; {TWO_GO_BACK} \
+        "programs have levels 5 to 6; {QUICK} {THREE} {SNAPSHOTS} crash acceptor 3; {TWO_GO_BACK} \
          {WRITES} {THIRD_BOOTS} {ONE_ORDER}; expect level 5 within 0s"
     )));
 }

@@ -261,10 +261,3 @@ fn a_passive_learner_does_not_hold_trimming_back() {
         |how| run(&script(how)).ended().iter().any(|ended| matches!(ended.stop, Stop::Trimmed { .. }));
     assert_eq!((is_overtaken("passive"), is_overtaken("active")), (true, false));
 }
-
-#[test]
-fn a_client_that_waits_for_its_id_goes_on_under_a_leader_of_an_earlier_release() {
-    run("suspicion after 400ms; programs have level 2; 3 acceptors; start proposer 2; 1 learner; \
-         programs have level 3; start proposer 1; pass 3s; client 1 submits 200 values at 10/s; pass 2s; \
-         restart client 1; pass 100ms; crash proposer 1; expect clients done within 40s");
-}

@@ -32,11 +32,9 @@ fn a_node_that_returns_behind_a_closed_firewall_is_not_ready() {
 }
 
 #[test]
-fn an_acceptor_of_the_previous_release_is_ready_only_in_a_quorum() {
-    run(
-        "suspicion after 400ms; programs have level 2; 3 durable acceptors; 2 proposers; pass 2s; expect node 3 ready; \
-        acceptor 3 is cut off; restart acceptor 3; expect node 3 not ready",
-    );
+fn a_separate_acceptor_is_ready_only_in_a_quorum() {
+    run("suspicion after 400ms;  3 durable acceptors; 2 proposers; pass 2s; expect node 3 ready; \
+        acceptor 3 is cut off; restart acceptor 3; expect node 3 not ready");
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use crate::{run, sweep};
 use paxos_core::protocol::Stop;
-use wire::Kind;
+use wire::{Kind, Role};
 
 const SHORT: &str = "suspicion after 400ms; leaders propose 16 instances ahead; checkpoints every 16 instances; \
                      acceptors keep 50 KiB";
@@ -10,45 +10,129 @@ const USED: &str = "client 1 submits 9 values; expect all delivered within 5s";
 /// Three times what acceptors keep for a process that lags.
 const FLOOD: &str = "client 2 submits 500 values of 1200 bytes at 1000/s";
 
+/// Three durable acceptors with a log that an earlier release has left at this level.
+fn stored(level: u64) -> String {
+    format!("programs have levels {level} to 6; {SHORT}; 3 durable acceptors; 2 proposers; 1 learner; {USED}")
+}
+
+/// Everything stops, and starts with this release.
+const RESTART: &str = "crash proposers; cut the power of acceptors; programs have level 6; revive acceptor 1; \
+                       revive acceptor 2; revive proposer 1; revive proposer 2";
+const SERVES: &str = "client 3 submits 9 values; expect all delivered within 20s; expect level 6 within 0s";
+const NODES: &str = "suspicion after 400ms; nodes 1 2 3; 3 durable acceptors; 3 proposers";
+
 #[test]
-fn a_new_log_has_the_highest_level_that_its_founders_share() {
+fn a_new_log_takes_its_level_with_its_first_client() {
     sweep(10, |_| {
         "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 6 within 30s".into()
     });
-    for older in [1, 2, 3, 4, 5] {
+    assert_eq!(run("3 acceptors; 1 proposer; 1 learner; pass 20s").sent(Kind::Phase2a), 0);
+}
+
+#[test]
+fn a_stored_log_rises_unasked_while_an_acceptor_is_down() {
+    for level in 1..=5 {
         run(&format!(
-            "3 acceptors without 3; programs have level {older}; start acceptor 3; programs have level 6; 1 proposer; \
-             1 learner; {USED}; restart acceptor 3; pass 20s; expect level {older} within 0s"
+            "{}; expect level {level} within 0s; {RESTART}; expect level 6 within 5s; {SERVES}",
+            stored(level)
         ));
     }
 }
 
 #[test]
-fn the_level_rises_only_when_no_older_process_is_heard() {
-    for (old, (from, to)) in ["acceptor 3", "proposer 2", "learner 2"]
-        .into_iter()
-        .flat_map(|old| [(old, (1, 2)), (old, (2, 3)), (old, (3, 4)), (old, (4, 5)), (old, (5, 6))])
-    {
+fn the_next_leader_finishes_a_raise() {
+    sweep(10, |seed| {
+        let wait = ["2a", "2b"][seed as usize % 2];
+        format!(
+            "{}; {RESTART}; revive acceptor 3; wait for {wait} at most 5s; crash proposer 1; {SERVES}",
+            stored(1 + seed % 5)
+        )
+    });
+}
+
+#[test]
+fn a_stored_log_on_full_disks_rises_once_a_replica_saves() {
+    sweep(4, |seed| {
+        format!(
+            "segments of 16 KiB; {}; learner 1 saves; pass 1s; disk of acceptors is full; {FLOOD}; pass 3s; \
+             programs have level 6; restart proposer 1; restart proposer 2; pass 3s; learners save on demand; \
+             restart learner 1; pass 3s; disk of acceptors has space; {SERVES}",
+            stored(2 + seed % 4)
+        )
+    });
+}
+
+#[test]
+fn a_change_of_members_or_a_migration_outlasts_the_raise() {
+    for (begin, end) in [
+        ("node 3 is removed", "expect the members changed within 20s; expect 2 voters within 20s"),
+        ("the cluster moves", "expect the cluster moved within 60s"),
+    ] {
+        sweep(6, |seed| {
+            format!(
+                "programs have levels 4 to 6; {NODES}; start learner 20; client 11 submits 9 values; \
+                 expect all delivered within 5s; {begin}; {}programs have level 6; crash proposers; \
+                 revive proposer 1; revive proposer 2; revive proposer 3; {end}; client 12 submits 9 values; \
+                 expect all delivered within 20s; expect level 6 within 0s",
+                "wait for 2a at most 2s; wait for 2b at most 1s; ".repeat(seed as usize % 3 + 1)
+            )
+        });
+    }
+}
+
+#[test]
+fn the_calls_of_a_replica_wait_until_a_leader_of_the_previous_release_grants_the_raise() {
+    sweep(5, |seed| {
+        let level = 1 + seed % 5;
+        format!(
+            "programs have levels {level} to 6; proposers hear no request; 3 durable acceptors; 1 proposer; \
+             3 replicas with timers; client 11 submits 1 value; expect clients done within 20s; replicas get 9 calls; \
+             pass 2s; expect level {level} within 0s; heal; expect replicas answer within 20s; \
+             expect level 6 within 0s"
+        )
+    });
+}
+
+#[test]
+fn a_proposer_ends_before_the_raise_if_a_server_has_no_live_level() {
+    for (old, role) in [("acceptor 3", Role::Acceptor), ("proposer 3", Role::Proposer)] {
+        let world = run(&format!(
+            "{}; start proposer 3; programs have level 5; restart {old}; programs have level 6; restart proposer 1; \
+             pass 5s; expect proposer 1 ended; expect level 5 within 0s",
+            stored(5)
+        ));
+        assert!(world.ended().iter().any(|ended| ended.stop == Stop::OutdatedServer { role, id: 3 }));
+    }
+}
+
+#[test]
+fn a_learner_without_a_live_level_holds_nothing_back() {
+    run(&format!(
+        "{}; programs have level 5; start learner 2; pass 1s; {RESTART}; {FLOOD}; expect clients done within 20s; \
+         expect level 6 within 0s",
+        stored(5)
+    ));
+}
+
+/// The step to the next level will be like this one.
+#[test]
+fn a_live_level_rises_only_on_request_and_when_no_older_process_is_heard() {
+    for old in ["acceptor 3", "proposer 2", "learner 2"] {
         run(&format!(
-            "programs have level {from}; 3 durable acceptors; 2 proposers; 2 learners; {USED}; programs have level {to}; \
-             restart acceptor 1; restart acceptor 2; restart acceptor 3; restart proposer 1; restart proposer 2; \
-             restart learner 1; restart learner 2; programs have level {from}; restart {old}; programs have level {to}; \
-             pass 5s; learner 1 raises the level; pass 12s; expect level {from} within 0s; restart {old}; \
-             client 2 submits 300 values at 100/s; expect level {to} within 3s; expect all delivered within 5s"
+            "programs have levels 5 to 6; 3 durable acceptors; 2 proposers; 2 learners; {USED}; \
+             programs have level 5; restart {old}; programs have levels 5 to 6; pass 5s; \
+             learner 1 raises the level; pass 12s; expect level 5 within 0s; restart {old}; \
+             client 2 submits 300 values at 100/s; expect level 6 within 3s; expect all delivered within 5s"
         ));
     }
 }
 
 #[test]
 fn the_level_rises_although_the_heartbeats_of_the_acceptors_overflow_the_leader() {
-    let restarts =
-        |role: &str, count| (1..=count).map(|id| format!("restart {role} {id}; ")).collect::<String>();
     sweep(4, |_| {
         format!(
-            "there is no multicast; programs have level 1; proposers have 3 KiB; 5 durable acceptors; 1 proposer; \
-             1 learner; {USED}; programs have level 2; restart learner 1; {}pass 1s; restart proposer 1; pass 6s; \
-             learner 1 raises the level; expect level 2 within 5s",
-            restarts("acceptor", 5)
+            "there is no multicast; programs have levels 1 to 6; proposers have 3 KiB; 5 durable acceptors; \
+             1 proposer; 1 learner; {USED}; programs have level 6; restart proposer 1; expect level 6 within 11s"
         )
     });
 }
@@ -60,7 +144,7 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
         [("start proposer 1", 0), ("start learner 2", 0), ("start proposer 1; start learner 2", 6)]
     {
         run(&format!(
-            "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 1; {old}; \
+            "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 5; {old}; \
              programs have level 6; start proposer 3; client 2 submits 100 values at 4/s; \
              expect clients done within 26s; expect at most {campaigns} campaigns"
         ));

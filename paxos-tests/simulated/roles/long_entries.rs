@@ -25,12 +25,11 @@ fn load_at_the_leader_takes_far_fewer_instances() {
 }
 
 #[test]
-fn nothing_spans_at_a_follower_with_little_load_a_short_log_small_buffers_or_an_older_level() {
+fn nothing_spans_at_a_follower_with_little_load_a_short_log_or_small_buffers() {
     for (before, load) in [
         ("", "client 2 submits 40 values of 50000 bytes at 200/s"),
         ("", "client 1 submits 40 values of 5000 bytes at 100/s"),
         ("acceptors keep 16000 KiB; ", LOAD),
-        ("programs have level 2; ", LOAD),
         ("proposers have 32 KiB; ", LOAD),
     ] {
         let world = run(&format!("{before}{NODES}; {load}; expect all delivered within 5s"));

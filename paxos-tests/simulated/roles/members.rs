@@ -42,16 +42,6 @@ fn a_replaced_node_ends_when_it_returns() {
 }
 
 #[test]
-fn at_level_3_a_replaced_node_that_runs_has_ended_when_the_command_returns() {
-    for network in NETWORKS {
-        run(&format!(
-            "{network} within what is claimed; programs have level 3; leaders propose 16 instances ahead; {THREE} \
-             node 2 is replaced; expect the members changed within 9s; wait 5ms; expect acceptor 2 ended"
-        ));
-    }
-}
-
-#[test]
 fn a_learner_that_has_missed_the_list_asks_for_it() {
     for network in NETWORKS {
         run(&format!(

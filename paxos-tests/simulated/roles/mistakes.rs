@@ -16,16 +16,12 @@ fn mistakes_that_are_easy_to_make_break_a_scenario() {
             continue; // the introduction
         };
         println!("{paragraph}\n"); // shown if it fails
-        // Many scenarios aim at the first instance, in which a new log decides its level.
-        for level in [1, 3] {
-            run_seed(seed.parse().expect("a number"), &format!("programs have level {level}; {script}"));
-        }
+        run_seed(seed.parse().expect("a number"), script);
         count += 1;
     }
     assert!(count > 30, "{count}");
 }
 
-/// This scenario mixes the releases from level 3 on, so it cannot begin with level 1 as those above do.
 #[test]
 fn a_value_that_a_restore_brings_back_keeps_its_date() {
     run_seed(7201230, &include_str!("restored_value.txt").replace('\n', " "));

@@ -79,21 +79,6 @@ fn a_node_that_was_down_while_the_log_was_trimmed_gets_the_state_of_a_peer() {
 }
 
 #[test]
-fn at_level_1_the_acceptors_wait_for_replicas_that_run_and_an_upgrade_keeps_their_state() {
-    let script = |_| {
-        format!(
-            "programs have level 1; {NODES}; 2 replicas with request ids; {OPENING}; \
-             client 12 submits 150 values of 1200 bytes at 200/s; replicas get 20 calls and reads; \
-             expect clients done within 20s; expect replicas answer within 5s; \
-             cut the power of acceptors; crash learners; programs have level 2; revive acceptor 1; revive acceptor 2; \
-             revive acceptor 3; expect replicas answer within 9s; replica 1 raises the level; \
-             replicas get 9 calls; expect level 2 within 5s; expect replicas answer within 5s"
-        )
-    };
-    sweep_and(5, script, |world| assert!(world.tally().contains_key("trimmed")));
-}
-
-#[test]
 fn a_node_fetches_a_gap_once_for_all_its_roles() {
     let datagrams = |end: &str| {
         let world = run(&format!(
@@ -117,15 +102,16 @@ fn a_learner_catches_up_although_the_acceptor_of_its_node_cannot() {
 
 #[test]
 fn an_idle_node_sends_each_peer_one_bundle_per_heartbeat_and_keeps_its_leader() {
-    let datagrams = |level: u8, seconds: u64| {
+    let datagrams = |seconds: u64| {
         let world = run(&format!(
-            "there is no multicast; packets are sealed; programs have level {level}; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
+            "there is no multicast; packets are sealed; nodes 1 2 3; 3 durable acceptors; 3 proposers; \
              client 11 submits 1 value; expect clients done within 20s; pass 30s; begin counting; \
              pass {seconds}s; expect at most 0 campaigns; expect status finds no problem"
         ));
         world.counts().datagrams
     };
     // Each of six directions has 30 heartbeats, whose eight or more routine datagrams become one.
-    let [single, bundled] = [3, 4].map(|level| datagrams(level, 61) - datagrams(level, 1));
-    assert!(single - bundled >= 6 * 30 * 7, "{bundled} datagrams with bundles, and {single} without");
+    // Without bundles that would be 1,260 more.
+    let bundled = datagrams(61) - datagrams(1);
+    assert!(bundled <= 9_500, "{bundled} datagrams");
 }

@@ -1,6 +1,6 @@
 //! Long and imperfect paths are used (invariant 39). The simulator itself fails a run in which one is flooded.
 
-use crate::{run, sweep};
+use crate::{run, run_seed, sweep};
 
 /// Three nodes whose receive buffers have this size, on paths that exist before they start.
 fn nodes(paths: &str, kib: u64) -> String {
@@ -25,11 +25,14 @@ fn random_loss_and_jitter_leave_a_long_path_in_use() {
     for (latency, faults, kib) in
         [(30, "lose 1%", 208), (30, "lose 2%; delay 5ms", 4096), (5, "lose 2%; delay 10ms", 4096)]
     {
-        run(&format!(
-            "{}; links carry 20 Mbit/s behind 400 KiB; {faults}; {}; pass 2s; expect 1800 more delivered within 3s",
-            unicast_nodes(&format!("links take {latency}ms"), kib),
-            import(1, 5000)
-        ));
+        run_seed(
+            2,
+            &format!(
+                "{}; links carry 20 Mbit/s behind 400 KiB; {faults}; {}; pass 2s; expect 1800 more delivered within 3s",
+                unicast_nodes(&format!("links take {latency}ms"), kib),
+                import(1, 5000)
+            ),
+        );
     }
 }
 

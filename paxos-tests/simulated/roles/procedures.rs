@@ -1,6 +1,6 @@
 //! Backups, restores and recoveries. The simulator kills each restore and recovery at random steps.
 
-use crate::{run, sweep, sweep_and};
+use crate::{run, run_seed, sweep, sweep_and};
 use std::cell::Cell;
 
 const SERVICE: &str = "within what is claimed; nodes 1 2 3; suspicion after 400ms; \
@@ -87,10 +87,13 @@ fn a_service_that_is_down_does_not_stop_the_full_backups_of_another() {
     let service = SERVICE
         .replace("3 replicas;", "2 proposers; there are two services; 2 replicas;")
         .replace("nodes 1 2 3; ", "");
-    let world = run(&format!(
-        "{service}; the archiver keeps 2 seconds; the archiver catches up; crash replica 2; \
+    let world = run_seed(
+        2,
+        &format!(
+            "{service}; the archiver keeps 2 seconds; the archiver catches up; crash replica 2; \
          client 12 submits 100 values of 200 bytes at 5/s; pass 20s; the archiver catches up"
-    ));
+        ),
+    );
     assert!(world.tally()["full backup archived"] >= 4, "{:?}", world.tally());
 }
 

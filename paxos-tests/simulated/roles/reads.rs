@@ -107,12 +107,6 @@ fn marks_fill_the_log_up_to_a_vote_that_no_leader_knows() {
 }
 
 #[test]
-fn reads_use_marks_below_level_4() {
-    let growth = growth("programs have level 3;", "pass 1ms", READS);
-    assert!(growth.reads >= 15 && growth.instances > 0 && growth.requests == 0, "{growth:?}");
-}
-
-#[test]
 fn reads_find_the_voters_after_each_procedure() {
     let growth = format!("{} {} crash acceptor 3;", add(4, 4), add(5, 5));
     let migration = "the cluster moves; expect the cluster moved within 20s;";

@@ -250,9 +250,7 @@ fn nobody_stops_for_a_new_leader_that_waits_for_slow_disks() {
 fn nobody_stops_when_all_nodes_lose_power() {
     let faults = "crash proposers; cut the power of acceptors; pass 3s; restart learner 20; revive acceptor 3; \
                   revive proposer 1; pass 3s; revive acceptor 2; pass 1s; revive acceptor 1;";
-    sweep(4, |seed| {
-        nobody_stops(&format!("programs have level {}; {}", 5 + seed % 2, cluster(seed)), faults)
-    });
+    sweep(4, |seed| nobody_stops(&cluster(seed), faults));
 }
 
 #[test]

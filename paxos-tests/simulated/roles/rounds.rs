@@ -5,7 +5,8 @@ use paxos_sim::world::{CallLoop, RoundCosts};
 
 /// A burst takes some time on the link, so an acceptor needs several reads for it.
 const NODES: &str = "there is no multicast; nodes 1 2 3; 3 durable acceptors; 3 replicas; \
-                     expect replicas answer within 20s; expect proposer 1 leads within 9s; pass 1s; \
+                     replicas get 1 call; expect replicas answer within 20s; \
+                     expect proposer 1 leads within 9s; pass 3s; \
                      disk of acceptors takes 1ms; links carry 10000 Mbit/s";
 const CALLERS: usize = 256;
 
@@ -23,12 +24,6 @@ fn a_round_of_short_calls_takes_one_sync() {
     for writes in costs("", 64, 20).writes.values() {
         assert_eq!(writes.len(), 20, "{writes:?}");
     }
-}
-
-#[test]
-fn below_level_6_a_follower_writes_before_the_burst_has_ended() {
-    let writes = &costs("programs have level 5; ", 64, 20).writes[&2];
-    assert!(writes.len() > 30, "{writes:?}");
 }
 
 #[test]

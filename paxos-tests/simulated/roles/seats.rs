@@ -166,8 +166,11 @@ fn former_nodes_that_serve_the_old_log_end_once_they_reach_the_survivor() {
 }
 
 #[test]
-fn below_level_5_the_survivor_still_ends_the_former_nodes() {
-    run(&format!("{} {QUICK} programs have level 4; {RECOVERED} {RETURN} {BOTH_END} {SERVES}", NETWORKS[1]));
+fn the_survivor_of_a_log_of_level_4_ends_the_former_nodes() {
+    run(&format!(
+        "{} {QUICK} programs have levels 4 to 6; {RECOVERED} {RETURN} {BOTH_END} {SERVES}",
+        NETWORKS[1]
+    ));
 }
 
 #[test]
@@ -283,15 +286,6 @@ fn the_list_follows_renumbered_hosts_and_a_stale_copy_of_a_disk_takes_no_seat() 
          node 3 is renumbered; expect 3 voters within 9s; crash acceptor 3; the other host of node 3 starts; \
          expect the other host of node 3 ended within 2s; revive acceptor 3 with an empty disk; \
          expect 3 voters within 5s; {SERVES}",
-        NETWORKS[1]
-    ));
-}
-
-#[test]
-fn at_level_3_renumbered_hosts_find_each_other_by_their_files_after_an_outage() {
-    run(&format!(
-        "{} {QUICK} programs have level 3; {THREE} {HANDS_LEAD} node 1 is renumbered; node 2 is renumbered; \
-         node 3 is renumbered; pass 2s; acceptor 1 is cut off; acceptor 2 is cut off; pass 4s; heal; {SERVES}",
         NETWORKS[1]
     ));
 }

@@ -110,16 +110,6 @@ fn a_second_service_begins_in_a_trimmed_log_with_a_time_of_its_own() {
     sweep_and(4, script, |world| assert!(world.tally().contains_key("service began late")));
 }
 
-#[test]
-fn a_log_of_level_1_refuses_calls_that_need_an_upgrade() {
-    let script = |_| {
-        format!(
-            "programs have level 1; {NODES}; 3 replicas with request ids; {OPENING}; replicas get 10 calls; pass 2s"
-        )
-    };
-    sweep_and(1, script, |world| assert!(world.tally().contains_key("needs an upgrade")));
-}
-
 /// Without a watermark the replica does not know that the log was empty when it came.
 #[test]
 fn a_new_replica_applies_its_own_first_calls_instead_of_fetching_them() {

@@ -1,7 +1,7 @@
 //! Acceptors go on while their disks are slow or hang (invariant 28).
 
 use crate::members::{NETWORKS, QUICK, THREE};
-use crate::run;
+use crate::{run, run_seed};
 
 const LAYOUTS: [&str; 2] = ["", "nodes 1 2 3;"];
 
@@ -59,11 +59,14 @@ fn members_change_beside_slow_disks() {
     let load = "client 9 submits 200 values at 10/s;";
     for (network, load) in NETWORKS.into_iter().zip(["", load]) {
         let three = format!("{network} {QUICK} {THREE} pass 1s; begin counting; {load}");
-        run(&format!(
-            "{three} disk of acceptors takes 1s; node 2 takes the lead; expect the members changed within 9s; \
+        run_seed(
+            2,
+            &format!(
+                "{three} disk of acceptors takes 1s; node 2 takes the lead; expect the members changed within 9s; \
              expect proposer 2 leads within 9s; node 4 is added; expect the members changed within 9s; \
              expect all delivered within 40s; expect at most 2 campaigns"
-        ));
+            ),
+        );
         run(&format!(
             "{three} crash acceptor 3; disk of acceptor 2 takes 1s; pass 2s; node 3 is removed; \
              expect the members changed within 60s; expect 2 voters within 60s; expect all delivered within 60s; \

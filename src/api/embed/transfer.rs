@@ -43,7 +43,7 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const PEERS: usize = 4;
 /// How many connections may be open whose askers have not proved yet that they know the secrets.
 const ASKERS: usize = 32;
-/// In place of a record's length: the replica serves enough others. Release 0.3 takes it for a refusal.
+/// In place of a record's length: the replica serves enough others.
 const BUSY: u32 = u32::MAX;
 /// How often an upload that cannot write checks whether its asker is still there.
 const CHECK_EVERY: Duration = Duration::from_secs(1);

@@ -1,4 +1,4 @@
-//! What programs get from [`embed`](paxos_broadcast::embed), beside what pipes get and what the network takes.
+//! What programs get from the [library](paxos_broadcast), beside what pipes get and what the network takes.
 //!
 //! Values pass from a client to a learner within this process, and the same values pass through the pipes of
 //! `paxos client` and `paxos learner`. Then a replica submits one command after another, first for a state

@@ -11,7 +11,7 @@ use super::recover::stopped::StoppedAcceptor;
 use super::{CommandError, complain, print};
 use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
-use paxos_broadcast::embed::state::SnapshotDirectory;
+use paxos_broadcast::state::SnapshotDirectory;
 use paxos_core::journal::Journal;
 use paxos_core::procedures::restore::{
     RestoreError, RestoreOptions, RestoreTarget, restore_verified, verify,

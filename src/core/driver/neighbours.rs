@@ -9,9 +9,8 @@
 //! names this cluster's log. Any other sender gets no answer, so neither side ever believes the
 //! other. Refusing a packet is like losing it: a mistake here cannot split the order.
 //!
-//! Release 0.2 ignores the padding and sends none. Its processes are judged by their log alone,
-//! which a majority of the acceptors must name from their known addresses. A client greets the
-//! acceptors only for that.
+//! A sender that has shown no listing is judged by its log alone, which a majority of the acceptors
+//! must name from their known addresses.
 
 use super::ADDRESSES_MAX;
 use super::roster::Roster;
@@ -31,8 +30,6 @@ pub type Listing = heapless::Vec<[u8; 4], { 1 + ACCEPTORS_MAX * (ADDRESSES_MAX +
 const MARK: [u8; 4] = *b"ACC1";
 /// A sender is not reported earlier, because either side may still be resolving names.
 const GRACE: Nanos = 1_000 * MS;
-/// How often a client greets the acceptors while it cannot judge a sender.
-const GREETING_PAUSE: Nanos = 100 * MS;
 const SUSPECTS_MAX: usize = 32;
 
 /// Decides which senders with this cluster's id really belong to it.
@@ -45,7 +42,6 @@ pub struct Neighbours {
     logs: [u32; ACCEPTORS_MAX],
     /// The latest log that is known to be this cluster's.
     confirmed: u32,
-    greets_at: Nanos,
 }
 
 /// A sender that was refused.
@@ -66,7 +62,6 @@ impl Neighbours {
             suspects: heapless::Vec::new(),
             logs: [0; ACCEPTORS_MAX],
             confirmed: 0,
-            greets_at: 0,
         })
     }
 
@@ -88,18 +83,6 @@ impl Neighbours {
     /// Whether the sender at this address was refused for long enough to tell the operator.
     pub fn is_foreign(&self, now: Nanos, from: SocketAddr) -> bool {
         self.suspects.iter().any(|suspect| suspect.from == from && now >= suspect.since + GRACE)
-    }
-
-    /// Whether this process must greet the acceptors now, so that they name their log. It has refused the
-    /// sender at this address.
-    pub fn needs_acceptors(&mut self, now: Nanos, from: SocketAddr) -> bool {
-        let is_due = self.role == Role::Client
-            && now >= self.greets_at
-            && self.suspects.iter().any(|suspect| suspect.from == from && !suspect.disagrees);
-        if is_due {
-            self.greets_at = now + GREETING_PAUSE;
-        }
-        is_due
     }
 
     fn examine(
@@ -254,17 +237,7 @@ mod tests {
     }
 
     #[test]
-    fn a_client_greets_the_acceptors_only_for_a_sender_without_a_listing() {
-        let mut client = Receiver::new(Role::Client, 0);
-        assert!(!client.admits((Role::Proposer, 1, 11), 8, Some([1, 5, 6])));
-        assert!(!client.0.needs_acceptors(0, host(11)));
-        assert!(!client.admits((Role::Proposer, 2, 12), 7, None));
-        let greets = [0, 1, GREETING_PAUSE].map(|now| client.0.needs_acceptors(now, host(12)));
-        assert_eq!(greets, [true, false, true]);
-    }
-
-    #[test]
-    fn the_previous_release_is_judged_by_the_log_of_the_listed_majority() {
+    fn a_sender_without_a_listing_is_judged_by_the_log_of_the_listed_majority() {
         let mut client = Receiver::new(Role::Client, 0);
         for neighbour in [(Role::Acceptor, 1, 1), (Role::Acceptor, 2, 5), (Role::Proposer, 1, 11)] {
             assert!(!client.admits(neighbour, 8, None));

@@ -26,8 +26,8 @@ impl Features {
         // An acceptor may have missed the entry that raised the level.
         let has_digests = || batch.entries().any(|entry| entry.input_digest().is_some());
         Features {
-            level_2: batch.level() > wire::level::BASE || has_digests(),
-            level: if batch.level() >= wire::level::MEMBERS { batch.level() } else { 0 },
+            level_2: batch.level() > wire::level::stored::BASE || has_digests(),
+            level: if batch.level() >= wire::level::stored::MEMBERS { batch.level() } else { 0 },
             converted: wire::converted::is_converted(batch.as_bytes()),
         }
     }

@@ -320,7 +320,8 @@ impl<W: Sink> Backup<W> {
         let (log, mut contents) = (learner.sessions(), self.writer.contents.clone());
         let has_failure = self.search.as_ref().is_some_and(StateSearch::has_failure);
         let is_whole = self.extent(learner).trimmed_end == Position::START && learner.omitted_log().is_none();
-        let is_judged_by_archiver = self.trimmed_end.is_some() && !is_whole && log.level >= level::CONTROLS;
+        let is_judged_by_archiver =
+            self.trimmed_end.is_some() && !is_whole && log.level >= level::stored::CONTROLS;
         for &service in self.wanted.iter().filter(|_| !is_judged_by_archiver) {
             let unreachable = (has_failure && !is_whole).then_some(Need::Unreachable);
             if let Some(need) = self.need(service, learner).or(unreachable) {

@@ -189,7 +189,7 @@ impl RestoreOptions {
     /// Returns each directory that gets a state, with that state.
     fn assign<'a>(&self, backup: &'a VerifiedBackup) -> Result<Vec<(usize, &'a StoredService)>, Misfit> {
         let contents = &backup.contents;
-        let fragments_room = if contents.level >= wire::level::MEMBERS { wire::SPAN_MAX } else { 0 };
+        let fragments_room = if contents.level >= wire::level::stored::MEMBERS { wire::SPAN_MAX } else { 0 };
         if usize::from(contents.longest_batch) > self.batch_room.max(fragments_room) {
             let excess = usize::from(contents.longest_batch) - self.batch_room;
             return Err(Misfit::Packets(excess));

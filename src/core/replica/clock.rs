@@ -6,7 +6,7 @@
 //!
 //! So an estimate is never ahead of the median, and at most [`ROUND_TRIP_MAX`] + [`SPREAD_MAX`] behind.
 //!
-//! At protocol level 3 the [skew](super::timeline) is added. When the clocks step back, the estimate runs on, and
+//! The [skew](super::timeline) is added. When the clocks step back, the estimate runs on, and
 //! the replica asks for a rebase. A step forward takes back the skew before it moves cluster time.
 
 use super::timeline::{JUMP_MAX, TimeBase};
@@ -65,7 +65,7 @@ impl ClusterClock {
         (self.readings, self.ask_at) = Default::default();
     }
 
-    /// At level 3, takes note of the service's base and of the cluster time that it has reached.
+    /// Takes note of the service's base and of the cluster time that it has reached.
     pub fn follow(&mut self, now: Nanos, base: TimeBase, reached: Nanos) {
         let reached = reached.saturating_sub(now);
         let is_overtaken = self.offset.or(self.floor).is_none_or(|own| reached > own.saturating_add(STEP));

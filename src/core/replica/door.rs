@@ -1,10 +1,8 @@
 //! A call is judged once, at the door (invariant 32).
 //!
 //! The *door* is the caller's own replica. It runs the program's validators before the command is
-//! queued, and gives a [`Ruling`]. From protocol level 5 on the log takes the result with a
-//! [`DoorMark`], and no replica judges that command again. Below that level a peer may run release
-//! 0.5, which always validates, so the log takes the caller's own bytes. From level 6 on it
-//! prefers the call's [exact form](Command::exact) to the ruling.
+//! queued, and gives a [`Ruling`]. The log takes the result with a [`DoorMark`], and no replica
+//! judges that command again. It prefers the call's [exact form](Command::exact) to the ruling.
 
 use super::calls::Command;
 use super::envelope::{DoorMark, OVERHEAD_MAX, Validation};
@@ -48,14 +46,14 @@ impl<T> Ruling<T> {
 }
 
 /// Prepares a call for the log, or returns the reply that refuses it. `mark` is that of this
-/// release, if its commands need one. It has a [`DoorMark`] if the log may hold those.
+/// release, if its commands need one.
 #[inline]
 pub fn pass<'a>(
     contract: Option<&Contract>,
     mark: Option<Validation>,
     call: Command<'a>,
 ) -> Result<Passage<'a>, Vec<u8>> {
-    if let Some((contract, mark)) = contract.zip(mark.filter(|mark| mark.door.is_some()))
+    if let Some((contract, mark)) = contract.zip(mark)
         && let Some(passage) = pass_judged(contract, mark, call)?
     {
         return Ok(passage);

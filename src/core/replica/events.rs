@@ -20,7 +20,7 @@ use core::fmt;
 use core::str::FromStr;
 use twox_hash::XxHash3_64;
 
-/// Begins the tail in the bookkeeping. Release 0.4 reads an impossible number of timers here.
+/// Begins the tail in the bookkeeping. Bookkeeping without one has its number of timers here.
 const TAIL: [u8; 24] = [0xfd; 24];
 /// About the memory that an event takes beside its key and its value. It is the same on every platform.
 const OVERHEAD: usize = 128;

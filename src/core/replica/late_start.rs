@@ -50,7 +50,7 @@ impl Replica {
         self.is_service_new()
             && needs.identity.name.is_named()
             && needs.contract.is_some()
-            && sessions.level >= level::SERVICES
+            && sessions.level >= level::LOWEST
             && sessions.phase == LogPhase::Open
     }
 
@@ -70,7 +70,7 @@ impl Replica {
     pub(super) fn begin_need(&self, learner: &Learner) -> Option<ShapeNeed> {
         let (needs, name) = (&self.needs, self.needs.identity.name);
         let is_new = needs.contract.is_some() && name.is_named() && needs.active_shape().is_none();
-        if !is_new || self.level < level::SERVICES {
+        if !is_new || !self.has_live_level() {
             return None;
         }
         // Step 1 relies on a record before the first tick, also of a replica that has replayed the

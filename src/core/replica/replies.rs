@@ -1,10 +1,12 @@
 //! The replies to commands with a request id, so that a retry takes no effect [Ongaro14 §6.3].
 //!
-//! The table keeps the newest replies. At protocol level 3, [`AppliedIds`] tells which other requests were
-//! applied. At level 2 the oldest reply gives way to a mark: its client's sequence numbers up to this one are
-//! too old. Beyond [`CLIENTS`] marks, the smallest client id and all below it are too old.
+//! The table keeps the newest replies. [`AppliedIds`] tells which other requests were applied.
 //!
-//! From level 5 on each service has its own ids: see [`Scope`].
+//! The stored commands of level 2 replay by another rule. There the oldest reply gives way to a mark: its
+//! client's sequence numbers up to this one are too old. Beyond [`CLIENTS`] marks, the smallest client id
+//! and all below it are too old.
+//!
+//! Each service has its own ids: see [`Scope`].
 //!
 //! The limits decide what is applied, so they belong to the protocol level.
 
@@ -31,8 +33,7 @@ const SCOPES: usize = 64;
 /// As text it is `CLIENT-SEQUENCE`, both in decimal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct RequestId {
-    /// Unique to one run of the caller, such as a random number. Below protocol level 3, replicas remember only
-    /// the 65,536 largest, so take the time in nanoseconds there, and take it anew every minute.
+    /// Unique to one run of the caller, such as a random number.
     pub client: u64,
     /// Grows with each new command of that run. Commands may be in flight together.
     pub sequence: u64,
@@ -40,7 +41,7 @@ pub struct RequestId {
 
 impl RequestId {
     /// The id for a key of any bytes, such as a UUID or an `Idempotency-Key` header. It is the first half of
-    /// the key's SHA-256, in every language and release. Use keys only at protocol level 3.
+    /// the key's SHA-256, in every language and release.
     pub fn from_key(key: &[u8]) -> RequestId {
         let hash = wire::key_hash(key);
         RequestId { client: (hash >> 64) as u64, sequence: hash as u64 }
@@ -55,7 +56,7 @@ impl RequestId {
 pub struct Scope(pub(super) u64);
 
 impl Scope {
-    /// The scope of all requests below level 5. Its ids count in every service.
+    /// The scope of all requests that were stored below level 5. Its ids count in every service.
     pub const SHARED: Scope = Scope(0);
 
     pub fn of(service: ServiceName) -> Scope {

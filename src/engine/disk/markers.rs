@@ -15,8 +15,7 @@ use std::path::{Path, PathBuf};
 
 /// The number of the file that looks like a segment, and only names a format.
 pub const FORMAT_SEGMENT: u64 = 999_999_999_999;
-/// The number of a second link beside the marker. Release 0.3.0 ignores an unreadable marker, but refuses a log
-/// with an unreadable segment.
+/// The number of a broken link that releases up to 0.9.0 put beside the marker on a full disk. It is no segment.
 pub const GUARD_SEGMENT: u64 = FORMAT_SEGMENT - 1;
 /// An empty file: the log has values of release 0.1.0, which never trimmed.
 const CONVERTED: &str = "from-0.1.0";
@@ -139,11 +138,6 @@ pub(super) fn require(directory: &Path, features: Features) -> io::Result<()> {
                     FORMAT_EXTENDED => "needs-a-newer-release".into(),
                     _ => path(Path::new(""), FORMAT_SEGMENT).join(needed.to_string()),
                 };
-                let guard = path(directory, GUARD_SEGMENT);
-                if needed > FORMAT_EXTENDED && !guard.is_symlink() {
-                    let own_name = path(Path::new(""), GUARD_SEGMENT);
-                    symlink(own_name, guard)?;
-                }
                 symlink(target, &draft)?;
             }
             result => result?,

@@ -12,7 +12,7 @@ use tokio::sync::{oneshot, watch};
 
 pub struct EndRequests {
     queue: Mutex<EndQueue>,
-    /// The voters confirm no read at present, or the log's protocol level has no such reads.
+    /// The voters confirm no read at present.
     is_stalled: watch::Sender<bool>,
 }
 

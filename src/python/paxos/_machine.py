@@ -112,10 +112,10 @@ class Adapter:
         self.machine: Any = machine
         self.has_position = overrides(machine, "position")
         self.has_digest = overrides(machine, "digest")
-        self.has_digested = self.digest_fails = False
+        self.digest_fails = False
         self.has_timers = isinstance(getattr(machine, "timers", None), Timers)
         self.has_records = overrides(machine, "store_record") and overrides(machine, "load_records")
-        ends_batches = self._ends_batches()  # An older program may have a helper with this name.
+        ends_batches = self._ends_batches()
         self.has_batches = ends_batches and self.has_position
         if ends_batches and not self.has_position:
             logger.warning("the replica will not call on_batch_end(), because the class lacks position()")
@@ -210,23 +210,17 @@ class Adapter:
             self.run("on_upgrade", version)
 
     def digest(self) -> int | None:
-        """An exception in the first call ends the comparison: an older program may mean something else by the
-        name. A later one costs only that digest."""
+        """An exception costs only that digest."""
         with self.lock:
             try:
                 number = _digest_number(self.machine.digest()) if self.has_digest else None
             except Exception as error:
                 self.note(error)
-                self.has_digest = self.has_digested
-                if not self.has_digest:
-                    logger.exception(
-                        "the state machine's digest() failed, so this replica compares no digests"
-                    )
-                elif not self.digest_fails:
+                if not self.digest_fails:
                     logger.exception("the state machine's digest() failed; the replica keeps trying")
                 self.digest_fails = True
                 return None
-            self.has_digested, self.digest_fails = True, False
+            self.digest_fails = False
             return number
 
     def position(self) -> Position | None:

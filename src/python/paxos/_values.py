@@ -55,7 +55,7 @@ class RequestId(NamedTuple):
     """Makes a command take effect once, however often it is submitted, and at whichever replica."""
 
     client: int
-    """Tells one caller from all others. Below protocol level 3, replicas forget the smallest first."""
+    """Tells one caller from all others."""
     sequence: int
     """Rises with each request of that caller."""
 

@@ -42,7 +42,7 @@ impl DecidedLookup {
         });
         let reader = self.reader.take_if(|reader| reader.is_finished())?;
         let check = reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-        // Release 0.2 compared nothing, and what ran on it must go on after an upgrade.
+        // Values that were stored at level 1 have no digest, whatever their client did.
         Some(check.and_then(|check| check.accept_coverage(self.trusts_input || point.predates_digests)))
     }
 }
@@ -90,8 +90,7 @@ impl InputCheck {
     /// Refuses a check that would compare no line at all. Where the latest lines match at their places,
     /// the input is the earlier one, or an edited copy of it.
     fn accept_coverage(self, trusts_input: bool) -> Result<InputCheck, CommandError> {
-        const CAUSE: &str =
-            "the log is trimmed, and has digests only of runs with --resume at protocol level 2";
+        const CAUSE: &str = "the log is trimmed, and has digests only of runs with --resume";
         let unverified = counted(self.lines.start, "line", "lines");
         if self.lines.is_empty() && !trusts_input {
             let sentence = format!(

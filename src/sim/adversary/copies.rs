@@ -3,7 +3,6 @@
 
 use super::Adversary;
 use crate::world::World;
-use wire::level;
 
 impl Adversary {
     /// Some or all nodes are cloned. The clones start later, perhaps while an original is down, and
@@ -77,7 +76,7 @@ impl Adversary {
             }
         }
         self.say("beyond what is claimed");
-        self.say(format!("programs have level {}", level::HIGHEST));
+
         if self.chance.percent(70) {
             self.say("learners resume");
         }
@@ -119,7 +118,7 @@ impl Adversary {
     /// cluster to a new node and retire. Then the former nodes return, and must all end.
     pub(super) fn split_by_recovery(&mut self, world: &World) {
         let (count, suspect) = (self.cluster.acceptors, self.cluster.suspect);
-        if count < 2 || world.is_moving() || !world.has_log_state(|log| log.level >= level::RECOVERIES) {
+        if count < 2 || world.is_moving() {
             return;
         }
         self.heal(world);

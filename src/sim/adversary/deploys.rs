@@ -2,7 +2,6 @@
 
 use super::{Adversary, Episode};
 use crate::world::World;
-use wire::level;
 
 const REST: &str = "expect replicas rest within 60s";
 
@@ -30,9 +29,7 @@ impl Adversary {
                 self.restart_with_changed_code(world);
                 self.episodes.extend([Deploy::End, Deploy::Maintain].map(Episode::CarelessDeploy));
             }
-            Deploy::Maintain if self.cluster.is_mixed || !world.is_deploy_complete() => {}
-            // An empty replica prefers a peer's state only from level 3 on, and a storm may have lost the upgrade.
-            Deploy::Maintain if !world.has_log_state(|log| log.level >= level::MEMBERS) => {}
+            Deploy::Maintain if !world.is_deploy_complete() => {}
             Deploy::Maintain if self.chance.percent(40) => self.empty_replica(),
             Deploy::Maintain => self.take_cold_backup(world),
             Deploy::Restore if world.has_backup() => {

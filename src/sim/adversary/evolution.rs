@@ -2,17 +2,14 @@
 
 use super::Adversary;
 use crate::world::World;
-use wire::level;
 
 /// Each upgrade takes seconds, so a run has few.
 const VERSION_MAX: u32 = 4;
 
 impl Adversary {
-    /// Call this just before the replicas start, in a log of this level. Returns whether the second
-    /// service comes late.
-    pub(super) fn draw_services(&mut self, oldest: u8) -> bool {
-        // Older releases know neither names, rebases nor shapes.
-        if oldest < level::SHAPES || !self.evolves {
+    /// Call this just before the replicas start. Returns whether the second service comes late.
+    pub(super) fn draw_services(&mut self) -> bool {
+        if !self.evolves {
             return false;
         }
         let has_two = self.cluster.learners > 1 && self.chance.percent(45);

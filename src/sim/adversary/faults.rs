@@ -403,7 +403,6 @@ impl Adversary {
     pub(super) fn cluster_moves(&mut self, world: &World) {
         // Where too many memories are lost, nobody may ever answer.
         if !self.cluster.beyond
-            && !self.cluster.is_mixed
             && !self.cluster.is_forked
             && !world.is_reshuffling()
             && !self.is_archiving()
@@ -412,6 +411,7 @@ impl Adversary {
             self.submit();
             self.pause();
             self.say("the cluster moves");
+            self.maybe_upgrade();
         }
     }
 

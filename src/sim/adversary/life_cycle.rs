@@ -14,13 +14,7 @@ const PROCEDURES_MAX: u64 = 4;
 impl Adversary {
     /// An adversary whose run is a sequence of procedures, with faults during and between them.
     pub(super) fn of_life_cycle(mut chance: Chance, layout: Layout, scope: Scope) -> Adversary {
-        let cluster = loop {
-            let cluster = ClusterShape::within(scope, &mut chance, Some(Area::Service), layout);
-            // A mixed cluster may be at protocol level 1, where the archiver refuses a service.
-            if !(scope.has_archives && cluster.is_mixed) {
-                break cluster;
-            }
-        };
+        let cluster = ClusterShape::within(scope, &mut chance, Some(Area::Service), layout);
         let mut adversary = Adversary::of(cluster, Some(Area::Service), chance);
         let chance = &mut adversary.chance;
         let mut episodes = vec![Episode::Storm(chance.below(4))];

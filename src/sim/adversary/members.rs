@@ -6,7 +6,6 @@
 
 use super::{Adversary, Episode};
 use crate::world::World;
-use wire::level;
 
 /// A step of a reshuffle, for the node with this id.
 #[derive(Clone, Copy, Debug)]
@@ -49,6 +48,7 @@ impl Adversary {
                 if self.chance.percent(30) {
                     self.say("the member command is killed");
                 }
+                self.maybe_upgrade();
             }
             Reshuffle::Join(id) => {
                 self.say(format!("node {id} joins"));
@@ -99,7 +99,7 @@ impl Adversary {
     }
 
     fn draw_reshuffle(&mut self, world: &World) {
-        if world.is_moving() || !world.has_log_state(|log| log.level >= level::MEMBERS) {
+        if world.is_moving() {
             return;
         }
         // No guard can see damage that nobody has read yet, or a doubt that nobody has voiced.
@@ -126,10 +126,10 @@ impl Adversary {
             Reshuffle::Settle(count),
             Reshuffle::Dismiss(id),
         ];
-        let has_list = world.has_log_state(|log| log.members.is_some() && log.level >= level::SEATS);
+        let has_list = world.has_log_state(|log| log.members.is_some());
         let may_move =
             self.cluster.unicast && has_list && count > 2 && world.whole() && world.is_dependable(id as u16);
-        if may_move && !self.cluster.is_mixed && self.chance.percent(30) {
+        if may_move && self.chance.percent(30) {
             self.episodes.push(Episode::Recovery);
             return self.clone_nodes(world);
         }

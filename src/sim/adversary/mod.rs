@@ -65,7 +65,7 @@ enum Episode {
     Comeback,
     /// All acceptors forget everything, and begin a new log.
     NewLog,
-    /// Every process gets the current release, and the level rises.
+    /// The proposers get this release, and raise a low log.
     Upgrade,
     /// Clients leave megabytes of unfinished values.
     Abandonment,
@@ -223,13 +223,14 @@ impl Adversary {
             episodes.extend([Episode::Revert, Episode::Recovery]);
         }
         episodes.push(Episode::End);
-        if has_disks && !cluster.unicast && !cluster.is_mixed && chance.percent(30) {
+        if has_disks && !cluster.unicast && chance.percent(30) {
             episodes.extend([Episode::Rehearsal, Episode::Recovery]);
         }
         // These episodes leave processes faulty, and a node is an acceptor, a proposer and a replica at once.
         let has_spare_nodes = cluster.nodes.is_empty() || cluster.acceptors > 2 && !cluster.awaits_saves();
-        if cluster.is_mixed && chance.percent(70) {
-            episodes.extend([Episode::Storm(chance.pick(&[1, 3, 8])), Episode::Upgrade, Episode::Recovery]);
+        if cluster.has_low_log && !cluster.layout.has_replicas && chance.percent(70) {
+            let [before, after] = [[0, 1, 3], [1, 3, 8]].map(|faults| Episode::Storm(chance.pick(&faults)));
+            episodes.extend([Episode::Recovery, after, Episode::Upgrade, before, Episode::Recovery]);
         }
         if cluster.ordinary && !cluster.has_checkpoints && chance.percent(5) {
             episodes.extend([Episode::Abandonment, Episode::Recovery]);
@@ -257,7 +258,7 @@ impl Adversary {
                 _ if cluster.awaits_saves() => episodes.push(Episode::Recovery),
                 _ => episodes.push(Episode::Siege),
             }
-            if !cluster.beyond && !cluster.is_mixed && chance.percent(15) {
+            if !cluster.beyond && chance.percent(15) {
                 episodes.push(Episode::Examination);
             }
             episodes.push(Episode::Storm(chance.pick(&[1, 2, 3, 4, 8, 16, 30])));
@@ -304,7 +305,7 @@ impl Adversary {
                 }
                 Episode::Reshuffle(step) => self.reshuffle(step, world),
                 Episode::Siege => self.besiege(world),
-                Episode::Crawl if self.may_crawl(world) => self.crawl(world),
+                Episode::Crawl if self.may_crawl() => self.crawl(world),
                 Episode::Crawl => {}
                 Episode::Import => self.import(world),
                 Episode::ImportFromAfar => self.import_from_afar(world),
@@ -314,7 +315,7 @@ impl Adversary {
                 Episode::Drill => self.drill(world),
                 Episode::Comeback => self.leader_comes_back(world),
                 Episode::NewLog => self.begin_anew(world),
-                Episode::Upgrade => self.upgrade(world),
+                Episode::Upgrade => self.upgrade(),
                 Episode::Abandonment => self.abandon_values(world),
                 Episode::End => self.end(world),
                 Episode::Settle => self.settle(world),

@@ -276,7 +276,7 @@ impl Adversary {
         }
         self.everybody_returns(world);
         self.all_remember();
-        if !self.cluster.durable && !self.cluster.is_mixed && self.chance.percent(10) {
+        if !self.cluster.durable && self.chance.percent(10) {
             self.expect_soon(world, "all delivered");
             self.say("beyond what is claimed");
             return self.begin_anew(world);

@@ -2,7 +2,6 @@
 
 use super::Adversary;
 use crate::world::World;
-use wire::level;
 
 /// Longer syncs show nothing new, and the cluster repeats its packets all the while.
 const SYNC_MAX_MS: u64 = 6_000;
@@ -16,15 +15,10 @@ impl Adversary {
         self.cluster.suspect * self.chance.pick(&[20, 60, 140, 300, 1_000]) / 100
     }
 
-    /// Whether [`Adversary::crawl`] can tell who should lead, and has acceptors that report slow disks.
-    pub(super) fn may_crawl(&self, world: &World) -> bool {
+    /// Whether [`Adversary::crawl`] can tell who should lead.
+    pub(super) fn may_crawl(&self) -> bool {
         let cluster = &self.cluster;
-        cluster.durable
-            && !cluster.beyond
-            && !cluster.is_mixed
-            && world.has_log_state(|log| log.level >= level::BUSY_DISKS)
-            && !cluster.changes_members
-            && !cluster.awaits_saves()
+        cluster.durable && !cluster.beyond && !cluster.changes_members && !cluster.awaits_saves()
     }
 
     /// Every majority includes a slow disk, in a cluster that is healthy otherwise.

@@ -1,37 +1,66 @@
-//! Runs that begin with an older release, mix releases through their storms, and raise the level.
+//! Runs that begin with a stored log below the lowest live level, and raise it amid their faults.
+//!
+//! The programs that write this log do as release 0.9 does: they read every level, and leave a log
+//! at its own until somebody asks for more.
 
-use super::{Adversary, Episode};
-use crate::world::World;
-use wire::{Role, level};
+use super::Adversary;
+use wire::level::{self, stored};
 
 impl Adversary {
-    /// The old release uses the log first. From then on every restart upgrades a process or rolls it back.
-    pub(super) fn mix_releases(&mut self) {
-        self.next_client("1 value");
-        self.say("expect 1 delivered within 60s");
-        self.say("expect everybody caught up within 60s");
-        self.say("programs have any level");
+    /// Call this before the first process starts.
+    pub(super) fn draw_stored_level(&mut self) {
+        // A member list of this release has the fields of level 4.
+        let lowest = if self.cluster.changes_members { stored::SHAPES } else { stored::BASE };
+        let stored = self.chance.between(lowest.into(), (level::LOWEST - 1).into());
+        self.say(format!("programs have levels {stored} to {}", level::HIGHEST));
+        if self.cluster.layout.has_replicas {
+            self.say("proposers hear no request"); // or the replicas would have the log raised at once
+        }
     }
 
-    /// Replaces one old process, or raises the level when none is left.
-    pub(super) fn upgrade(&mut self, world: &World) {
+    /// The former release uses the log first.
+    pub(super) fn store_low_log(&mut self) {
+        self.next_client("1 value");
+        self.say("expect clients done within 60s");
+        self.say("expect everybody caught up within 60s");
+        if self.cluster.layout.has_replicas {
+            // These calls wait for a leader that raises the log, or for one that hears the replicas' request.
+            self.say("replicas get 3 calls and reads");
+            if self.chance.percent(70) {
+                self.upgrade();
+            }
+            self.say(format!("programs have level {}", level::HIGHEST));
+            self.cluster.has_low_log = false;
+            self.say("calm");
+        } else if self.chance.percent(40) {
+            self.say("programs have any level"); // Every restart upgrades a process, or rolls it back.
+        }
+    }
+
+    /// Upgrades in the middle of the procedure that has just begun, sometimes.
+    pub(super) fn maybe_upgrade(&mut self) {
+        if self.cluster.has_low_log && self.chance.percent(60) {
+            self.pause();
+            self.upgrade();
+        }
+    }
+
+    /// Restarts all proposers with this release. The next fault finds the raise in flight.
+    pub(super) fn upgrade(&mut self) {
+        if !std::mem::take(&mut self.cluster.has_low_log) {
+            return;
+        }
+        if self.cluster.durable && !self.cluster.awaits_saves() && self.chance.percent(25) {
+            self.say("disk of acceptors is full");
+            self.next_client("200 values of 1400 bytes");
+            self.wait_out(500);
+        }
         self.say(format!("programs have level {}", level::HIGHEST));
-        if let Some(old) = world.outdated().find(|old| old.role != Role::Client) {
-            self.say(format!("restart {} {}", old.role, old.id));
-            self.all_remember();
-            self.say("expect all delivered within 120s");
-            return self.episodes.push(Episode::Upgrade);
-        }
-        self.cluster.is_mixed = false;
-        if !world.is_running(Role::Learner, None) {
-            return; // all came too late for the trimmed log, so nobody can ask for the level
-        }
-        self.say("learners raise the level");
-        self.next_client("20 values at 100/s");
-        if self.chance.percent(50) {
-            self.say(format!("expect level {} within 60s", level::HIGHEST));
-        } else {
-            self.say("wait for request at most 1s"); // the next storm hits the entry in flight
+        for _ in 0..self.chance.pick(&[1, 1, 2, 3]) {
+            self.say("crash proposers");
+            self.revive("proposer", 1..=self.cluster.proposers);
+            let kind = self.chance.pick(&["2a", "2a", "2b"]);
+            self.say(format!("wait for {kind} at most {}ms", 2 * self.cluster.suspect));
         }
     }
 }

@@ -8,7 +8,7 @@ use crate::process::{Actor, Program, RoleView};
 use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::ballots::Stage;
 use paxos_core::protocol::safety::sessions::Sessions;
-use wire::{Ballot, ProcessId, Role, level};
+use wire::{Ballot, ProcessId, Role};
 
 impl World {
     /// Whether everything came to its end: every client that still runs is done, and every learner printed
@@ -87,12 +87,6 @@ impl World {
     pub(crate) fn has_log_state(&self, holds: impl Fn(&Sessions) -> bool) -> bool {
         self.alive()
             .any(|role| matches!(role.actor, Actor::Proposer(role) if holds(role.proposals().sessions())))
-    }
-
-    /// The first role of each process of an older release.
-    pub(crate) fn outdated(&self) -> impl Iterator<Item = ProcessId> {
-        let old = self.running().filter(|(_, process)| process.level < level::HIGHEST);
-        old.filter_map(|(_, process)| Some(process.roles().next()?.me))
     }
 
     /// A proposer that is in phase 1.

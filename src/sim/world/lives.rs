@@ -280,6 +280,12 @@ impl World {
                 let beyond = self.budget.is_exceeded();
                 hold!(beyond, TotalOrder, "{who} ends: {stop:?}, and a majority remembers");
             }
+            Stop::OutdatedServer { role, id } => {
+                let is_old = |process: &Process| *process.levels.end() < wire::level::LOWEST;
+                let server = Who { role, id: Some(id) };
+                let runs = self.running().any(|(_, process)| process.hosts(server) && is_old(process));
+                hold!(runs, TotalOrder, "{who} ends: {stop:?}, and no such server runs");
+            }
             Stop::SetBack => {
                 hold!(self.checker.is_suspended(), SeenLog, "{who} ends, and the log has lost nothing");
                 self.count(if who.role == Role::Client { "client set back" } else { "learner set back" });

@@ -17,7 +17,7 @@ use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::protocol::{Nanos, Stop};
 use std::collections::BTreeMap;
 use std::rc::Rc;
-use wire::{Role, level};
+use wire::Role;
 
 /// The id of the learner that stores its position beside the replicas.
 pub(super) const CONSUMER: u16 = 50;
@@ -32,8 +32,6 @@ pub(crate) struct Service {
     pub model: Model,
     pub evolution: Evolution,
     pub disks: BTreeMap<u16, ReplicaDisk>,
-    /// A process of an older release has run.
-    pub had_level_1: bool,
     /// What the consumer has stored, and why it has ended.
     pub consumer: State,
     pub consumer_stop: Option<Stop>,
@@ -50,7 +48,6 @@ impl Default for Service {
             model: Model::new(Rc::new(Probing::new(false)), 0),
             evolution: Evolution::default(),
             disks: BTreeMap::new(),
-            had_level_1: false,
             consumer: State::default(),
             consumer_stop: None,
             trimmed: (0, 0),
@@ -86,12 +83,10 @@ impl World {
         (1..=self.service.replicas).contains(&id)
     }
 
-    /// For request ids and timers a database needs records, and those need level 3.
+    /// For request ids and timers a database needs records.
     pub(super) fn replace_replica_disk(&mut self, id: u16) {
         let needs_records = self.service.kind != ServiceKind::Plain;
-        let may_be_database = self.service.workload.is_none()
-            && !self.service.evolution.is_typed
-            && (!needs_records || self.conditions.oldest_level >= level::MEMBERS);
+        let may_be_database = self.service.workload.is_none() && !self.service.evolution.is_typed;
         self.service
             .disks
             .insert(id, ReplicaDisk::new(may_be_database && self.chance.once_in(4), needs_records));
@@ -329,12 +324,8 @@ impl World {
 
     fn are_replicas_at_rest(&self) -> bool {
         self.running().all(|(_, process)| {
-            let learner = process.role(Role::Learner).map(|role| role.actor);
-            let (Some(replica), Some(Actor::Learner(learner))) = (&process.replica, learner) else {
-                return true;
-            };
-            let has_ticks = learner.sessions().level >= level::CONTROLS;
-            replica.calls.status().is_ready && !(has_ticks && replica.live.0.machine.subject.awaits_timer())
+            let Some(replica) = &process.replica else { return true };
+            replica.calls.status().is_ready && !replica.live.0.machine.subject.awaits_timer()
         })
     }
 }

@@ -164,10 +164,10 @@ impl World {
             tag: NodeTag::new(self.incarnation() - (1 << RANDOM_BITS)),
             clock: inherited
                 .unwrap_or_else(|| DriftingClock::new(self.now, self.conditions.drift, &mut self.chance)),
-            level: self
-                .conditions
-                .level
-                .unwrap_or_else(|| self.chance.pick(&[self.conditions.oldest_level, level::HIGHEST])),
+            levels: match self.conditions.mixes_releases && self.chance.once_in(2) {
+                true => level::LOWEST..=level::HIGHEST,
+                false => self.conditions.levels.clone(),
+            },
             is_node,
             buffers: ReceiveBuffers { space: space as usize, drops: 0 },
             has_new_drops: false,
@@ -176,7 +176,6 @@ impl World {
             busy_until: self.now,
             paused_until: self.now,
         };
-        self.service.had_level_1 |= process.level == level::BASE;
         self.processes.push(Some(Box::new(process)));
         Ok(self.processes.len() - 1)
     }
@@ -268,12 +267,8 @@ impl World {
         let mut driver = Driver::new(&setup, self.roster(setup.me, &process.io.host), options);
         driver.host_mut().whereabouts = Some(self.whereabouts(&process.io.host, None));
         driver.set_loopback(false);
-        // Release 0.2 does not report what a replica has saved, and a replica's hello must say that it does.
-        driver.host_mut().level = if role == Role::Learner && self.is_replica(id) {
-            process.level.max(level::CONTROLS)
-        } else {
-            process.level
-        };
+        let host = driver.host_mut();
+        (host.lowest_level, host.level) = process.levels.clone().into_inner();
         // The sockets of a proposer serve the acceptor and the learner of its node.
         let groups = if role != Role::Client && process.node.has(Role::Proposer) { &[] } else { groups };
         for (index, group) in groups.iter().enumerate() {

@@ -127,7 +127,7 @@ impl World {
                     recipients.into_iter().for_each(|to| self.pass_on(origin, to, id));
                 }
                 // An older release cannot parse what lies above its level.
-                if self.packets.level(id) <= process.level {
+                if self.packets.level(id) <= *process.levels.end() {
                     bytes.extend_from_slice(self.packets.bytes(id));
                     segment = segment.max(length);
                     damaged += usize::from(self.packets.damaged(id));

@@ -88,12 +88,12 @@ impl Hello {
 
     /// The plain hello of a process that supports protocol levels up to this one.
     pub fn greeting(level: u8) -> Hello {
-        Hello { answered: if level == level::BASE { 0 } else { u64::from(level) }.into() }
+        Hello { answered: if level == level::stored::BASE { 0 } else { u64::from(level) }.into() }
     }
 
     /// The greeting of a client or learner with these [`traits`], if its level has any.
     pub fn with_traits(level: u8, traits: u8) -> Hello {
-        match level < level::MEMBERS {
+        match level < level::stored::MEMBERS {
             true => Hello::greeting(level),
             false => Hello { answered: u64::from(u16::from_be_bytes([traits, level])).into() },
         }
@@ -105,9 +105,9 @@ impl Hello {
         let number = self.answered.get();
         if let Ok([traits, level]) = u16::try_from(number).map(u16::to_be_bytes)
             && level < LEVELS
-            && (traits == 0 || level >= level::MEMBERS)
+            && (traits == 0 || level >= level::stored::MEMBERS)
         {
-            return HelloMeaning::Greeting { level: level.max(level::BASE), traits };
+            return HelloMeaning::Greeting { level: level.max(level::stored::BASE), traits };
         }
         match Role::from_wire((number >> 56) as u8) {
             Some(role) => HelloMeaning::Question { role, id: (number >> 40) as u16 },
@@ -188,7 +188,7 @@ mod tests {
     #[test]
     fn each_hello_means_what_it_was_made_for() {
         let greeting = |level, traits| HelloMeaning::Greeting { level, traits };
-        assert_eq!(Hello::greeting(level::BASE).meaning(), greeting(level::BASE, 0));
+        assert_eq!(Hello::greeting(level::stored::BASE).meaning(), greeting(level::stored::BASE, 0));
         assert_eq!(Hello::with_traits(2, traits::QUIET).meaning(), greeting(2, 0));
         assert_eq!(Hello::with_traits(3, traits::QUIET).meaning(), greeting(3, traits::QUIET));
         let (role, id, incarnation) = (Role::Client, 7, 1_780_000_000_000 << 22);

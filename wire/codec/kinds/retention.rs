@@ -39,7 +39,7 @@ impl Retention {
     pub(crate) fn parse(bytes: &[u8]) -> Result<&Retention, Refusal> {
         let body = alone::<Retention>(bytes, "retention")?;
         demand(body.second <= body.newest, "saved positions out of order")?;
-        demand(body.level >= level::CONTROLS && body.holds_clients <= 1, "an impossible retention")?;
+        demand(body.level >= level::stored::CONTROLS && body.holds_clients <= 1, "an impossible retention")?;
         Ok(body)
     }
 

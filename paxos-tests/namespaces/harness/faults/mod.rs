@@ -121,9 +121,6 @@ impl Kind {
                 "only proposers and learners listen there"
             }
             NoDirect | Port | Votes if options.unicast => "it needs multicast",
-            Unplug | Switch if !options.unicast && !options.program.is_empty() => {
-                "releases up to 0.5.0 wait for the next query"
-            }
             Address if options.unicast && is_server => "with unicast the configuration has its address",
             _ if options.workload == Workload::Kv && self.wipes_acceptor(roles, options) => {
                 "the key-value example does not log when its acceptor has rejoined"

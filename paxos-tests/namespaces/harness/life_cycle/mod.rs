@@ -333,7 +333,7 @@ impl Sequence {
         });
     }
 
-    /// Restarts the servers one by one with this release, and raises the protocol level.
+    /// Restarts the servers one by one with this release.
     fn upgrade(&mut self) {
         self.cluster.is_old_release = false;
         for node in SERVERS {
@@ -341,7 +341,6 @@ impl Sequence {
             self.write();
             self.cluster.start(&[node]);
         }
-        process::run(&format!("paxos upgrade {}", self.cluster.conf()));
     }
 
     /// For the steps that the previous release does not claim to survive.

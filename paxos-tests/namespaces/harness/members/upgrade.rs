@@ -4,7 +4,7 @@ use super::{Node, Operator, data};
 use serde_json::Value;
 
 impl Operator<'_> {
-    /// Node 1 runs the previous release. Afterwards three nodes run this one, at its protocol level.
+    /// Node 1 runs the previous release. Afterwards three nodes run this one.
     pub(super) fn grow_and_upgrade(&mut self) {
         let mut upgraded = vec![(1, format!("harness serve node 1 first.conf {}", data(1)))];
         for id in 2..=3 {
@@ -28,6 +28,5 @@ impl Operator<'_> {
             self.await_calls();
         }
         self.check_directories();
-        self.repeat(&format!("paxos upgrade {}", data(1)));
     }
 }

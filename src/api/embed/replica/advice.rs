@@ -91,7 +91,7 @@ pub fn explain(stop: Stop, is_new: bool, saver: &Saver, refusals: &BTreeMap<Sock
     let hint = match stop {
         Stop::Trimmed { .. } | Stop::Missed { .. } if is_new => {
             ". If the service is new, it can begin without those commands. For that it must be a typed service with \
-             a name, and the cluster must have protocol level 5 (`paxos upgrade`)"
+             a name"
         }
         _ => "",
     };

@@ -8,11 +8,11 @@ pub use paxos_core::replica::door::Ruling;
 /// What a release says of a call.
 #[derive(Debug, Default, PartialEq)]
 pub struct Judgement {
-    /// The release also decodes the caller's own bytes, which the log takes below protocol level 5.
+    /// The release also decodes the caller's own bytes, which the log takes if it has no ruling.
     pub is_validated: bool,
-    /// What the log takes from that level on.
+    /// What the log takes.
     pub ruling: Ruling<Vec<u8>>,
-    /// What the log takes instead from level 6 on, or no bytes.
+    /// What the log takes instead, or no bytes.
     pub exact: Vec<u8>,
     /// The door itself has failed, so a retry with the same request id must not get this refusal.
     pub is_transient: bool,

@@ -70,7 +70,7 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     const CODEC: Codec = Codec::Json;
     /// Turns on the cluster time and the timers of [`Context`].
     const HAS_TIMERS: bool = false;
-    /// Turns on [`Context::emit`]. Events need protocol level 4.
+    /// Turns on [`Context::emit`].
     const HAS_EVENTS: bool = false;
     /// How many bytes of the newest events each replica keeps for subscribers, in memory and in its snapshots.
     /// An event counts 128 bytes more than its key and its value. The default is 8 MiB.

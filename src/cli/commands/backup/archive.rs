@@ -8,7 +8,7 @@ use crate::commands::print;
 use crate::points::{self, PositionOrTime, position_or_time};
 use clap::Args;
 use indicatif::HumanBytes;
-use paxos_broadcast::embed::state::ArchiveFiles;
+use paxos_broadcast::state::ArchiveFiles;
 use paxos_core::procedures::archive::{
     Archive, ArchiveError, Departure, FileKind, Flaw, Point, Shortfall, Timestamp,
 };

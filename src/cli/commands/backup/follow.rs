@@ -9,7 +9,7 @@ use crate::interrupt;
 use crate::points::{self, Age};
 use clap::Args;
 use indicatif::HumanBytes;
-use paxos_broadcast::embed::state::{ArchiveFiles, SnapshotDirectory};
+use paxos_broadcast::state::{ArchiveFiles, SnapshotDirectory};
 use paxos_core::procedures::archive::{
     ArchiveSource, Archiver, ArchiverAction, ArchiverEnd, ArchiverOptions, Catalog, DeletionCause, Intervals,
     Now, Retention,

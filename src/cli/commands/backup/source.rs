@@ -1,7 +1,7 @@
 //! A backup to read.
 
 use super::progress::ProgressFile;
-use paxos_broadcast::embed::state::ArchiveFiles;
+use paxos_broadcast::state::ArchiveFiles;
 use paxos_core::procedures::backup::file::Sink;
 use paxos_core::procedures::restore::BackupSource;
 use std::fs::File;

@@ -1,6 +1,6 @@
 //! Fetches the states of replicas, each in a thread of its own, while the log is being copied.
 
-use paxos_broadcast::embed::state::fetch_state;
+use paxos_broadcast::state::fetch_state;
 use paxos_core::procedures::backup::contents::{pack_state, service_of};
 use paxos_core::procedures::backup::file::FRAME;
 use paxos_core::procedures::backup::{TransferEvent, TransferId};

@@ -202,20 +202,23 @@ fn a_new_observer_is_told_several_times_before_the_next_heartbeat() {
 }
 
 #[test]
-fn only_a_replica_of_an_earlier_release_is_introduced_to_observers_with_each_heartbeat() {
-    for (level, expected) in [(level::RULES, 5), (level::RECOVERIES, 100)] {
-        let mut leader = Roster { heartbeat: 100 * MS, ..roster(Role::Proposer, 1) };
-        let mut out = Outbox::new(LAYOUT, leader.me);
-        for now in (0..200).map(|beat| beat * 100 * MS) {
-            if now == 10 * S {
-                out.sent();
-            }
-            leader.hears_hello(now, "10.0.1.1:50", process(Role::Learner, 1), &Hello::greeting(level));
-            leader.hears_of(now, "10.0.0.9:99", process(Role::Observer, 5));
-            leader.turn(now, &mut out);
+fn a_replica_is_not_introduced_to_observers_with_each_heartbeat() {
+    let mut leader = Roster { heartbeat: 100 * MS, ..roster(Role::Proposer, 1) };
+    let mut out = Outbox::new(LAYOUT, leader.me);
+    for now in (0..200).map(|beat| beat * 100 * MS) {
+        if now == 10 * S {
+            out.sent();
         }
-        assert_eq!(out.len(), expected);
+        leader.hears_hello(
+            now,
+            "10.0.1.1:50",
+            process(Role::Learner, 1),
+            &Hello::greeting(wire::level::HIGHEST),
+        );
+        leader.hears_of(now, "10.0.0.9:99", process(Role::Observer, 5));
+        leader.turn(now, &mut out);
     }
+    assert_eq!(out.len(), 5);
 }
 
 #[test]

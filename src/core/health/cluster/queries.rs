@@ -67,7 +67,7 @@ impl ClusterView {
         self.starts(role, id).filter(|start| !start.is_silent(now)).max_by_key(|start| start.last.at)
     }
 
-    /// What is known of the threads of replicas, by id. Logs below level 3 have no such reports.
+    /// What is known of the threads of replicas, by id.
     pub fn pulses(&self) -> impl Iterator<Item = &ObservedPulse> {
         self.pulses.values()
     }
@@ -142,7 +142,7 @@ impl ClusterView {
     /// The protocol level of the log. `None` while it is empty, or if no proposer can tell.
     pub fn level(&self, now: Nanos) -> Option<u8> {
         let is_used = self.leader(now).is_some_and(|leader| leader.last.status.decided_until.get() > 0);
-        self.retention(now).map(|retention| retention.level).or(is_used.then_some(wire::level::BASE))
+        self.retention(now).map(|retention| retention.level).or(is_used.then_some(wire::level::stored::BASE))
     }
 
     /// Running processes that do not support this protocol level.

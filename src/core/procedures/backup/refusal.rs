@@ -74,7 +74,7 @@ impl Need {
     /// Why this service needs its state, if it does.
     pub(in crate::procedures) fn of(service: ServiceName, log: &Sessions, is_trimmed: bool) -> Option<Need> {
         let has_replicas = is_registered(log, service);
-        let may_have_replicas = has_replicas || log.level < level::CONTROLS;
+        let may_have_replicas = has_replicas || log.level < level::stored::CONTROLS;
         match is_trimmed {
             true if has_replicas => Some(Need::Trimmed),
             true => may_have_replicas.then_some(Need::TrimmedAtLevel1),

@@ -25,7 +25,7 @@ impl Survey {
         run: RecoveryRun<'_>,
         locate: impl Fn(&ListedNode) -> Option<SocketAddr>,
     ) -> bool {
-        if self.log.as_ref().is_none_or(|log| log.sessions.level < level::RECOVERIES) {
+        if self.log.as_ref().is_none_or(|log| log.sessions.level < level::stored::RECOVERIES) {
             return false;
         }
         let earlier = self.recovery.members.as_ref().and_then(|list| list.recovery.clone());

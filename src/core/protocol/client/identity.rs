@@ -89,7 +89,7 @@ impl Client {
             out.stop(Stop::SameId { at: leader });
             return false;
         }
-        // The leader may be too new or too old to know the holder. Where that is cheap, the holder is asked too.
+        // The leader may be too new to know the holder. Where that is cheap, the holder is asked too.
         self.attendance.note_service();
         self.attend(now, out);
         let is_crowded = self.attendance.has_term(Admission::CROWDED);

@@ -108,7 +108,7 @@ mod tests {
         let lines: Vec<_> =
             (0..60).map(|at| format!("{at}").repeat(random.between(0, 1500) as usize) + "\n").collect();
         let (mut client, mut state) = (Client::new(setup(Role::Client, 1, 5)), LogState::new(1));
-        state.sessions.level = level::CONTROLS;
+        state.sessions.level = level::stored::CONTROLS;
         client.resumption.answer = Some(zerocopy::transmute!(state.sessions.input_note(1)));
         client.resume(InputHasher::default());
         client.offer(lines.concat().as_bytes());

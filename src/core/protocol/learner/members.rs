@@ -64,6 +64,7 @@ impl Learner {
         let view = ClusterView {
             log_id: self.learned.log_id(),
             sessions: self.learned.sessions(),
+            lowest_level: out.host().lowest_level,
             decided_until: self.learned.delivered_until(),
             heard: self.learned.members(),
             leader: self.reader.ballot(),

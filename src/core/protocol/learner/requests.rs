@@ -71,12 +71,25 @@ impl Requests {
         (log.sessions().is_changed_by(report) && !has_left()).then_some(report)
     }
 
-    /// Sends the request that is due, and arms `timer` for the next one.
-    pub fn turn(&mut self, now: Nanos, timer: usize, log: &LearnedLog, out: &mut Outbox) {
+    /// Sends the request that is due, and arms `timer` for the next one. `needs_live_level`: a replica has
+    /// read the log to its end, and submits nothing below that level.
+    pub fn turn(
+        &mut self,
+        now: Nanos,
+        timer: usize,
+        log: &LearnedLog,
+        needs_live_level: bool,
+        out: &mut Outbox,
+    ) {
         self.command.take_if(|command| !log.sessions().is_changed_by(*command));
         // A replica that cannot continue in this log must not hold it back.
         let report = self.unrecorded(log).filter(|_| log.has_arrived() && *log.phase() == LogPhase::Open);
-        let Some(control) = self.command.or(report) else { return };
+        // A leader of release 0.9 raises a log only on request. The report comes first, because full
+        // acceptors may need it before they can take the raise.
+        let raise = Some(Control::Raise { level: wire::level::LOWEST }).filter(|raise| {
+            needs_live_level && log.delivered_until() > 0 && log.sessions().is_changed_by(*raise)
+        });
+        let Some(control) = self.command.or(report).or(raise) else { return };
         if now >= self.next_at {
             self.next_at = now + REPEAT;
             let request = Request { applied_until: log.delivered_until().into() };

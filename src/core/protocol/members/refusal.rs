@@ -82,10 +82,9 @@ impl ChangeRefusal {
 impl fmt::Display for ChangeRefusal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ChangeRefusal::Level => f.write_str(
-                "members change only at protocol level 3; restart every process with this release, and run \
-                 `paxos upgrade`",
-            ),
+            ChangeRefusal::Level => {
+                f.write_str("the protocol level of the log is too low for this change; run `paxos upgrade`")
+            }
             ChangeRefusal::Moved => f.write_str(
                 "the order has moved to another cluster, or has not arrived here yet; finish `paxos migrate`, and \
                  use the new file",

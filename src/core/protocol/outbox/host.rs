@@ -14,8 +14,12 @@ use wire::ProcessId;
 
 /// Facts about the process and its network. The driver, the node and the engine keep them current.
 pub struct HostFacts {
-    /// The highest protocol level that the process advertises. The simulator also runs lower ones.
+    /// The highest protocol level that the process advertises.
     pub level: u8,
+    /// The level to which it raises a log unasked. The simulator lowers it to write logs of earlier releases.
+    pub lowest_level: u8,
+    /// An acceptor compares its log with those of its peers. Only the model checker turns that off.
+    pub matches_logs: bool,
     /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
     pub epoch: Nanos,
     /// What an acceptor tells a new node of the configuration.
@@ -80,6 +84,8 @@ impl HostFacts {
     pub fn new(me: ProcessId) -> HostFacts {
         HostFacts {
             level: wire::level::HIGHEST,
+            lowest_level: wire::level::LOWEST,
+            matches_logs: true,
             epoch: (me.incarnation >> 22).saturating_mul(MS),
             settings: String::new(),
             whereabouts: None,

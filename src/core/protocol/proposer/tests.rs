@@ -56,8 +56,8 @@ impl Bench {
     /// One that campaigns, in [`OWN`].
     fn campaigning() -> Bench {
         let mut bench = Bench::new();
-        // At level 1 no control entry takes an instance.
-        (1..=2).for_each(|id| bench.hears(Role::Acceptor, id, 0, &Hello::greeting(wire::level::BASE), &[]));
+        // No raise takes an instance here.
+        bench.driver.out.host_mut().lowest_level = wire::level::stored::BASE;
         bench.wait(SETTLE);
         assert!(bench.says("1a").contains(&"P1 1a 1.P1 from 0 → acceptors".into()));
         bench

@@ -146,7 +146,7 @@ mod tests {
         let nodes = alloc::vec![node(1), ListedNode { seat: Seat::Joining, ..node(2) }];
         let mut list = MemberList { version: 2, nodes, ..MemberList::default() };
         let mut sessions = Sessions::default();
-        (sessions.level, sessions.members) = (level::MEMBERS, Some(list.clone()));
+        (sessions.level, sessions.members) = (level::stored::MEMBERS, Some(list.clone()));
         sessions.saved.record(ServiceName::NONE, 1, 5, 10);
         sessions.saved.record(ServiceName::NONE, 2, 9, 11);
         list.version += 1;

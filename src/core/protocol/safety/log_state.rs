@@ -115,14 +115,14 @@ impl LogState {
             assert_eq!(unfinished.len(), session.partial as usize, "the session knows how long it is");
             bytes.extend_from_slice(unfinished);
         }
-        if self.sessions.level >= level::CONTROLS {
+        if self.sessions.level >= level::stored::CONTROLS {
             bytes.push(self.sessions.level);
             self.sessions.saved.copy_to(bytes);
             for (_, session) in self.sessions.opened() {
                 bytes.extend_from_slice(&session.input_digest.to_be_bytes());
             }
         }
-        if self.sessions.level >= level::MEMBERS {
+        if self.sessions.level >= level::stored::MEMBERS {
             let list = self.sessions.members.as_ref().and_then(MemberList::to_bytes).unwrap_or_default();
             bytes.extend_from_slice(&(list.len() as u16).to_be_bytes());
             bytes.extend_from_slice(&list);
@@ -163,7 +163,7 @@ impl LogState {
             };
             state.sessions.resume(client, session);
         }
-        if let Some((&level @ level::CONTROLS..=level::HIGHEST, added)) = rest.split_first() {
+        if let Some((&level @ level::stored::CONTROLS..=level::HIGHEST, added)) = rest.split_first() {
             state.sessions.level = level;
             (state.sessions.saved, rest) = SavedPositions::from_prefix(added)?;
             for client in records.iter().map(|record| record.client.get()) {
@@ -174,7 +174,7 @@ impl LogState {
                 rest = after;
             }
         }
-        if state.sessions.level >= level::MEMBERS {
+        if state.sessions.level >= level::stored::MEMBERS {
             let (length, after) = U16::ref_from_prefix(rest).ok()?;
             let (list, after) = after.split_at_checked(length.get().into())?;
             state.sessions.members = if list.is_empty() { None } else { Some(MemberList::parse(list)?) };

@@ -203,7 +203,7 @@ impl Founding {
         let batches = controls.iter().map(|control| control.to_batch().to_vec()).chain([fork.to_batch()]);
         let mut batches: Vec<_> = batches.collect();
         if let Some(list) = members.as_ref().and_then(MemberList::to_batch) {
-            batches.extend([Control::Raise { level: level::MEMBERS }.to_batch().to_vec(), list]);
+            batches.extend([Control::Raise { level: level::stored::MEMBERS }.to_batch().to_vec(), list]);
         }
         for (instance, batch) in (first..).zip(&batches) {
             frame.accepted(instance, ballot, true, Batch::parse(batch).expect("it is one entry"));

@@ -108,7 +108,7 @@ impl Default for Sessions {
         Sessions {
             table: Vec::with_capacity(SESSIONS),
             partial: 0,
-            level: level::BASE,
+            level: level::stored::BASE,
             raised_at: Default::default(),
             saved: SavedPositions::default(),
             phase: LogPhase::Open,
@@ -218,7 +218,7 @@ impl Sessions {
     /// The [`InputNote`] for this client.
     pub fn input_note(&self, client: u16) -> [u8; size_of::<InputNote>()] {
         let (mut note, session) = (InputNote::new_zeroed(), self.get(client));
-        if self.level >= level::CONTROLS {
+        if self.level >= level::stored::CONTROLS {
             (note.takes_digests, note.digest, note.values) =
                 (1, session.input_digest.into(), session.values.into());
         }
@@ -301,7 +301,7 @@ impl Sessions {
         session.partial = after as u32;
         session.values = session.values.wrapping_add(entry.count().into()); // a client may lie
         if entry.count() > 0 && !migrates {
-            let none = if self.level >= level::CONTROLS { OMITTED_DIGEST } else { 0 };
+            let none = if self.level >= level::stored::CONTROLS { OMITTED_DIGEST } else { 0 };
             session.input_digest = entry.input_digest().unwrap_or(none);
             let before = if self.end.instance == self.instance { self.end.index } else { 0 };
             let index = before.saturating_add(entry.count().into());

@@ -33,7 +33,7 @@ impl<M: Machine> Standalone<M> {
     }
 
     pub fn call(&mut self, call: Command<'_>) -> Result<Vec<u8>, Refusal> {
-        let mark = self.service.active_shape().map(|_| self.service.identity.mark(true));
+        let mark = self.service.active_shape().map(|_| self.service.identity.mark());
         let Passage { command, validation } = match door::pass(self.service.contract(), mark, call) {
             Ok(passage) => passage,
             Err(reply) => return Ok(reply),

@@ -1,4 +1,4 @@
-"""The exact form of a command, for arguments that their annotations do not describe. It needs level 6.
+"""The exact form of a command, for arguments that their annotations do not describe.
 
 It is the normal form with one more key, as in `{"open": {"poll": {...}}, "$exact": {...}}`. That key holds
 the arguments as a snapshot would, and the fields of their classes. Replicas do not decode the normal form

@@ -148,7 +148,7 @@ impl Adversary {
 
     /// Running replicas report their positions again, and the others lose their claim.
     pub(super) fn log_is_released(&mut self, world: &World) {
-        if self.cluster.layout.has_replicas && self.cluster.trims && !self.cluster.is_mixed {
+        if self.cluster.layout.has_replicas && self.cluster.trims {
             // Nothing holds the log until the replicas report again, so the operator has them save first.
             self.settle(world);
             self.say("replicas save");

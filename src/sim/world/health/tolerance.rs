@@ -10,7 +10,7 @@ use crate::script::MemberStep;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Process as _;
 use wire::status::state;
-use wire::{ProcessId, ProcessStatus, Role, level};
+use wire::{ProcessId, ProcessStatus, Role};
 use zerocopy::FromZeros;
 
 impl World {
@@ -90,8 +90,7 @@ impl World {
         let serves = self.is_value_decided()? || self.alive().any(awaits_save);
         hold!(serves, Tolerance, "the change has stopped the cluster:\n  {}", self.standing().join("\n  "));
         let frontier = self.frontier();
-        let may_fall = matches!(self.members.step, Some(MemberStep::Remove(_)))
-            || !self.has_log_state(|log| log.level >= level::SEATS);
+        let may_fall = matches!(self.members.step, Some(MemberStep::Remove(_)));
         // The lead may have moved out of an acceptor's reach. That acceptor then lags, and still votes for the
         // proposers that it does reach.
         let after = |world: &World| {

@@ -419,9 +419,9 @@ impl MemberList {
 
 fn level_of_flags(flags: u8) -> u8 {
     match flags {
-        _ if flags & RECOVERED != 0 => level::RECOVERIES,
-        _ if flags & EXTENDED != 0 => level::SEATS,
-        _ => level::MEMBERS,
+        _ if flags & RECOVERED != 0 => level::stored::RECOVERIES,
+        _ if flags & EXTENDED != 0 => level::stored::SHAPES,
+        _ => level::stored::MEMBERS,
     }
 }
 
@@ -526,7 +526,7 @@ mod tests {
         let list = seal(&[Seat::Voter, Seat::Leaving, Seat::Joining]);
         let bytes = list.to_batch().unwrap();
         let batch = Batch::parse(&bytes).unwrap();
-        assert_eq!((batch.members(), batch.level()), (Some(list), level::MEMBERS));
+        assert_eq!((batch.members(), batch.level()), (Some(list), level::stored::MEMBERS));
         assert_eq!(batch.to_string(), "members v3 epoch 1 i20..90: 1 2(leaving) 3(joining)");
     }
 
@@ -547,7 +547,7 @@ mod tests {
         (list.nodes[0].moved, list.last_id) = (1, 7);
         let bytes = list.to_batch().unwrap();
         let batch = Batch::parse(&bytes).unwrap();
-        assert_eq!((batch.members().as_ref(), batch.level()), (Some(&list), level::SEATS));
+        assert_eq!((batch.members().as_ref(), batch.level()), (Some(&list), level::stored::SHAPES));
         let next = list.successor().unwrap().nodes.remove(1);
         assert_eq!((next.seat, next.since, next.life, &*next.host), (Seat::Voter, 2, 7, "db9"));
         list.nodes.remove(0);
@@ -562,7 +562,7 @@ mod tests {
         let list = MemberList { recovery: Some(record.clone()), ..seal(&[Seat::Voter, Seat::Leaving]) };
         let bytes = list.to_batch().unwrap();
         let batch = Batch::parse(&bytes).unwrap();
-        assert_eq!((batch.members().as_ref(), batch.level()), (Some(&list), level::RECOVERIES));
+        assert_eq!((batch.members().as_ref(), batch.level()), (Some(&list), level::stored::RECOVERIES));
         assert_eq!(list.successor().unwrap().recovery.as_ref(), Some(&record));
         let without_logs = Some(RecoveryRecord { logs: Vec::new(), ..record });
         assert_eq!(MemberList { recovery: without_logs, ..list }.to_bytes(), None);

@@ -71,7 +71,6 @@ pub fn tell(object: &mut Object, packet: &Packet) {
         Body::NewLog(_, members) => {
             fields(object, declared, bytes, &[]);
             object.objects("members", members, |object, one| {
-                object.number("acceptor", one.id); // its name in release 0.1.0
                 fields(object, &FoundingMember::LAYOUT, one.as_bytes(), &[]);
             });
         }

@@ -218,7 +218,8 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         let is_scattered = files >= SCATTERED_FILES && bytes < files * SCATTERED_BYTES;
         // Level 1 does not record replicas, and some replicas never give a state. Both need all values.
         let needs_all = selection.base.is_whole
-            && (self.label.level < level::CONTROLS || !services.is_empty() && selection.states.is_empty());
+            && (self.label.level < level::stored::CONTROLS
+                || !services.is_empty() && selection.states.is_empty());
         let first = if is_scattered || needs_all { selection.base.file.first } else { *checkpoint };
         Backlog {
             cursor: BatchCursor::at(first),
@@ -293,7 +294,7 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         let refusal = match needs.and_then(|needs| needs.unmet(contents, &absent)) {
             Some(service) => Some(ArchiverWarning::NoState(service)),
             // Nothing would keep restored acceptors from trimming the log that follows the state.
-            None => (contents.level < level::CONTROLS && !contents.states.is_empty())
+            None => (contents.level < level::stored::CONTROLS && !contents.states.is_empty())
                 .then_some(ArchiverWarning::NeedsUpgrade),
         };
         if let Some(warning) = refusal {

@@ -85,7 +85,7 @@ fn a_repaired_decision_is_kept_and_is_no_vote() {
     assert_eq!(bench.accepted(0), Some((ballot(2, P2), true, batch("decided"))));
     bench.watermark(ballot(3, P1), 0);
     bench.hears_first(P1, flags::ASK, &Hello { answered: 0.into() }, &[]);
-    assert_eq!(bench.turn()[0], format!("A1 2b 3.P1 [] decided<0 complete<1 heard<1 read<0 {ROOM}"));
+    assert_eq!(bench.turn()[1], format!("A1 2b 3.P1 [] decided<0 complete<1 heard<1 read<0 {ROOM}"));
 }
 
 #[test]

@@ -43,7 +43,8 @@ fn a_vote_on_the_latest_of_a_long_queue_goes_to_the_leader_alone_unless_it_is_as
     let mut bench = queue(1 << 20);
     let mut goes_to = |what: &mut dyn FnMut(&mut Bench)| {
         what(&mut bench);
-        let answers = bench.turn();
+        let mut answers = bench.turn();
+        answers.retain(|answer| !answer.starts_with("A1 hello"));
         assert_eq!(answers.len(), 1, "{answers:?}");
         answers[0].split(" → ").last().map(str::to_owned).expect("it goes somewhere")
     };

@@ -37,7 +37,7 @@ impl Proposals {
             _ => 0,
         };
         let newest = sessions.saved.newest_with(service, until);
-        (sessions.level >= level::CONTROLS).then(|| Retention {
+        (sessions.level >= level::stored::CONTROLS).then(|| Retention {
             as_of: self.applied.into(),
             newest: newest.into(),
             second: sessions.saved.second().into(),

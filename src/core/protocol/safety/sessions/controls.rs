@@ -11,8 +11,8 @@ impl Sessions {
             // The successor begins with the state at the end, so that state must stay as it is.
             _ if matches!(self.phase, LogPhase::Ended { .. }) => false,
             Control::Raise { level } => level > self.level,
-            _ if self.level < level::CONTROLS => false,
-            Control::ServiceSaved { .. } if self.level < level::MEMBERS => false,
+            _ if self.level < level::stored::CONTROLS => false,
+            Control::ServiceSaved { .. } if self.level < level::stored::MEMBERS => false,
             Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
                 self.saved.lacks(control.service(), replica, until)
             }

@@ -93,7 +93,7 @@ impl Liar {
     pub(super) fn control_batch(&self, input: &mut Input<'_>) -> Vec<u8> {
         let control = match if self.knows(Kind::Members) { input.byte() % 8 } else { 0 } {
             0..=2 => self.control(input),
-            3 => Control::Raise { level: level::MEMBERS },
+            3 => Control::Raise { level: level::stored::MEMBERS },
             4 => Control::saved(self.service(input), input.one_of(&IDS), self.instance(input)),
             5 => Control::release(self.service(input), self.instance(input)),
             _ => return self.member_list(input).to_batch().unwrap_or_default(),
