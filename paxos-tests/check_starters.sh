@@ -59,12 +59,12 @@ for role in acceptor proposer learner client; do
     done
 done
 
-# Released flags never go away, so the help may name any of them.
+# The help may name any flag of the previous release.
 for role in acceptor proposer learner client; do
     named=$("$scripts/$role.sh" --help | grep -oE -- ' --?[a-z-]+')
     expect "$role.sh --help names options" 1 "$(grep -c -- --trace <<<"$named")"
     for flag in $named; do
-        expect "paxos $role has $flag" yes "$(grep -qxF "flag paxos $role $flag" "$here"/compat/fixtures/*/surface.txt && echo yes)"
+        expect "paxos $role has $flag" yes "$(grep -qxF "flag paxos $role $flag" "$here"/compat/names.txt && echo yes)"
     done
 done
 

@@ -1,4 +1,4 @@
-"""Fails if another program on this host uses a port that the fixtures or the frozen programs name."""
+"""Fails if another program on this host uses a port that the fixtures or these tests name."""
 
 import socket
 import sys

@@ -73,7 +73,7 @@ CALLS = [
     ("POST /v1/queries", '"unknown"'),
     ("GET /v1/ready",),
 ]
-# For the ledger of programs/api_0_5.rs. FIRST is the id of its first event.
+# For the ledger of programs/ledger.rs. FIRST is the id of its first event.
 SUBSCRIPTIONS = [
     ("POST /v1/commands", '{"withdraw": {"amount": 9999}}'),
     ("POST /v1/queries", '"euros"'),
@@ -100,7 +100,7 @@ def values(build):
         await_gateway(GUARDED)
         [first] = json.loads(http_request(OPEN, "POST /v1/values", "first").text)["positions"]
         facts = {*answers("node", OPEN, VALUES, first), *answers("tokens", GUARDED, TOKENS), *operations()}
-        # surface.txt has the inner fields of the status, and the metrics of the cluster.
+        # surface.py lists the inner fields of the status, and the metrics of the cluster.
         facts.update(f"status .{name}" for name in json.loads(http_request(OPEN, "GET /v1/status").text))
         metrics = metric_facts(http_request(OPEN, "GET /metrics").text)
         facts.update(fact for fact in metrics if "paxos_gateway_" in fact)

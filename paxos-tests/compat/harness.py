@@ -21,12 +21,16 @@ from cluster import BaseCluster, Waiter
 HERE = Path(__file__).resolve().parent
 FIXTURES = HERE / "fixtures"
 # A build is a directory with paxos, wire and libpaxos_c.so. Typed services also need
-# libpaxos_python.so, examples/typed and examples/api_0_5.
+# libpaxos_python.so, examples/typed and examples/ledger.
 CURRENT = Path(os.environ["PAXOS_BIN"]).parent
 RELEASES = {
     version: Path(os.environ["PAXOS_RELEASES"], commit, "target/release")
     for version, commit in map(str.split, (HERE / "releases.txt").read_text().splitlines())
 }
+PREVIOUS_VERSION = list(RELEASES)[-1]
+PREVIOUS = RELEASES[PREVIOUS_VERSION]
+# The protocol level of the current build, and of the releases whose logs have a lower one.
+LEVEL, LOWER_LEVELS = 6, {"0.2.0": 1, "0.3.0": 2, "0.4.0": 3, "0.5.0": 4, "0.6.0": 5}
 MULTICAST = """\
 clients 239.0.0.1 5000
 proposers 239.0.0.1 6000
@@ -111,12 +115,13 @@ def unpacked(fixture: str) -> Path:
 
 
 @functools.cache
-def compiled(name: str, build: Path, headers: Path = FIXTURES / "0.2.0") -> Path:
+def compiled(name: str, build: Path) -> Path:
     """Links a C program with the library of `build`. Programs of other builds may be running."""
     directory = shared_directory("program")
     library = [f"-L{directory}", "-lpaxos", f"-Wl,-rpath,{directory}"]
     for link in "libpaxos.so", "libpaxos.so.0":
         (directory / link).symlink_to(build / "libpaxos_c.so")
+    headers = source(build) / "src/capi"
     command = ["cc", f"-I{headers}", HERE / f"programs/{name}.c", *library, "-o", directory / name]
     subprocess.run(command, check=True)
     return directory / name
@@ -138,6 +143,10 @@ def lines(prefix, count):
 
 def objects(output):
     return [json.loads(line) for line in output.splitlines()]
+
+
+def status(cluster, build=CURRENT):
+    return json.loads(cluster.run(build, "paxos status paxos.conf --json", status=None).stdout)
 
 
 def http_request(url, line, body="", headers=()):

@@ -15,6 +15,8 @@ from pathlib import Path
 from harness import (
     CURRENT,
     DURABLE,
+    LEVEL,
+    PREVIOUS_VERSION,
     RELEASES,
     SCALE,
     Cluster,
@@ -23,11 +25,12 @@ from harness import (
     lines,
     objects,
     since,
+    status,
     wait_for,
 )
 from service import Service
 
-FIRST, PREVIOUS = RELEASES["0.1.0"], RELEASES["0.2.0"]
+FIRST, SECOND = RELEASES["0.1.0"], RELEASES["0.2.0"]
 # Nobody can repair what a lone acceptor loses.
 ALONE = DURABLE.replace("7000", "7000 1")
 # Values that need two segments or more. The default `keep` must hold them all.
@@ -114,20 +117,16 @@ class Data(unittest.TestCase):
         self.assertEqual(cluster.order(build).count(cluster.read("input")), 1)
         cluster.stop()
 
-    def test_nodes_of_a_release_open_what_the_current_build_has_added(self):
-        for version in since("0.3.0"):
-            with self.subTest(version), Cluster() as cluster:
-                build = self.release(version)
-                cluster.init(build, 3)
-                services = [Service(cluster, build, number) for number in (1, 2, 3)]
-                services[0].look()  # the release has founded the log
-                cluster.stop()
-                services = [Service(cluster, CURRENT, number) for number in (1, 2, 3)]
-                services[0].make_history()
-                submit(cluster, CURRENT, 1_400_000, client=4)  # three segments
-                cluster.stop(how=signal.SIGKILL)
-                self.nodes_have_it_all(cluster, build)
-                cluster.run(build, "paxos log verify data-1")
+    def test_nodes_of_the_previous_release_open_what_the_current_build_has_written(self):
+        build = self.release(PREVIOUS_VERSION)
+        with Cluster() as cluster:
+            cluster.init(build, 3)
+            services = [Service(cluster, CURRENT, number) for number in (1, 2, 3)]
+            services[0].make_history()
+            submit(cluster, CURRENT, 1_400_000, client=4)  # three segments
+            cluster.stop(how=signal.SIGKILL)
+            self.nodes_have_it_all(cluster, build)
+            cluster.run(build, "paxos log verify data-1")
 
     def test_conversion_needs_bounded_memory(self):
         for count in MANY, 4 * MANY:  # the second log is larger than the bound
@@ -164,7 +163,7 @@ class Data(unittest.TestCase):
                 self.assertTrue(self.votes(cluster, CURRENT, "d1") == expected)
             print("kills:", dict(kills))
             self.continues(cluster, CURRENT)
-            for build in FIRST, PREVIOUS:
+            for build in FIRST, SECOND:
                 self.refuses(cluster, build)
 
     def kill_conversion(self, cluster, chance, duration):
@@ -204,7 +203,7 @@ class Data(unittest.TestCase):
             self.continues(cluster, CURRENT)
 
     def test_a_full_disk_is_freed_by_a_smaller_keep_at_both_levels(self):
-        for build in PREVIOUS, CURRENT:
+        for build in SECOND, CURRENT:
             with Cluster(ALONE) as cluster, small_disk(cluster.path / "d1") as leave:
                 leave(129)
                 cluster.serve(build, [1])
@@ -212,7 +211,7 @@ class Data(unittest.TestCase):
                 with open(cluster.path / "input") as values:
                     cluster.start(build, "client", 1, stdin=values)
                 cluster.says("acceptor1", b"No space left on device")
-                cluster.says("proposer1", b"unfit to lead" if build is PREVIOUS else b"made no progress")
+                cluster.says("proposer1", b"unfit to lead" if build is SECOND else b"made no progress")
                 cluster.stop(how=signal.SIGKILL)
                 leave(0)
                 (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")
@@ -223,46 +222,23 @@ class Data(unittest.TestCase):
     def test_a_full_disk_can_raise_its_level(self):
         with Cluster(ALONE) as cluster, small_disk(cluster.path / "d1") as leave:
             leave(65)
-            store(cluster, PREVIOUS, 10_000)
+            store(cluster, SECOND, 10_000)
             leave(0)
             cluster.serve(CURRENT, [1])
-            cluster.run(CURRENT, "paxos upgrade paxos.conf")
+            wait_for("the raise", lambda: status(cluster)["level"] == LEVEL)
             cluster.stop(how=signal.SIGKILL)
-            # The marker of level 3 is then a link that leads through itself.
-            for release in PREVIOUS, RELEASES["0.3.0"]:
-                refusal = cluster.run(release, "paxos acceptor 1 paxos.conf", status=1).stderr
-                self.assertIn(b"symbolic links", refusal)
+            # The marker of the format is then a link that leads through itself.
+            refusal = cluster.run(SECOND, "paxos acceptor 1 paxos.conf", status=1).stderr
+            self.assertIn(b"symbolic links", refusal)
             self.continues(cluster, CURRENT)
 
-    def test_a_converted_log_can_be_raised_and_migrated(self):
+    def test_a_converted_log_can_be_migrated(self):
         with Cluster(fixture="0.1.0/stopped") as old, Cluster(ALONE.replace(".0.0.1", ".0.0.2")) as new:
             old.serve(CURRENT)
             new.serve(CURRENT, [1])
-            old.run(CURRENT, "paxos upgrade paxos.conf")
             old.run(CURRENT, f"paxos migrate paxos.conf {new.path}/paxos.conf")
             new.submit(CURRENT, 0, b"more\n")
             self.assertEqual(old.order(CURRENT), old.read("order") + b"more\n")
-
-    def test_the_previous_release_opens_a_log_until_its_level_is_raised(self):
-        with Cluster(ALONE) as cluster:
-            store(cluster, PREVIOUS, 10_000)
-            earlier = cluster.read("input")
-            store(cluster, CURRENT, 1_400_000)
-            (cluster.path / "input").write_bytes(earlier + cluster.read("input"))
-            self.continues(cluster, PREVIOUS)
-            cluster.run(PREVIOUS, "paxos log verify d1")
-            cluster.serve(CURRENT, [1])
-            cluster.submit(CURRENT, 1, b"before\n")
-            cluster.run(CURRENT, "paxos upgrade paxos.conf")
-            cluster.stop(how=signal.SIGKILL)
-            self.refuses(cluster, PREVIOUS)
-            (cluster.path / "paxos.conf").write_text(ALONE + "keep 16MiB\n")
-            cluster.serve(CURRENT, [1])
-            submit(cluster, CURRENT, 1_400_000)
-            # A thread deletes trimmed segments, and may still be at work when the client exits.
-            wait_for("the trimming of the raise", lambda: not (cluster.path / "d1/00000003.log").exists())
-            cluster.stop(how=signal.SIGKILL)
-            self.refuses(cluster, PREVIOUS)
 
 
 class ReusedSegments(unittest.TestCase):

@@ -15,7 +15,7 @@ SAMPLE = {
         name_for(test, NEWEST)
         for test in (
             "test_fixtures.Fixtures.test_every_value_keeps_its_place_and_the_order_continues",
-            "test_fixtures.Fixtures.test_the_log_has_the_newest_level_and_format_of_its_release",
+            "test_levels.Levels.test_the_log_has_the_newest_level_and_format_of_its_release",
             "test_fixtures.Fixtures.test_wire_says_the_same_of_old_traces",
             "test_fixtures.Nodes.test_a_backup_restores_with_its_state",
             "test_fixtures.Nodes.test_a_trimmed_log_continues",
@@ -29,14 +29,11 @@ SAMPLE = {
             "test_services.Services.test_a_snapshot_and_the_commands_after_it_give_the_same_state",
         )
     ),
-    "test_programs.Programs.test_0_5_in_c",
-    "test_programs.Programs.test_0_5_in_rust",
-    "test_programs.Programs.test_0_7_in_python",
-    "test_programs.Programs.test_no_python_name_is_gone",
-    "test_programs.Programs.test_the_programs_use_every_recorded_name",
-    "test_surface.Surface.test_nothing_is_gone",
-    "test_surface.Surface.test_programs_keep_their_names",
-    "test_surface.Surface.test_the_gateway_answers_as_before",
+    "test_names.Names.test_commands_settings_metrics_and_c",
+    "test_names.Names.test_programs_keep_their_names",
+    "test_names.Names.test_python",
+    "test_names.Names.test_rust",
+    "test_names.Names.test_the_gateway",
 }
 
 

@@ -1,4 +1,7 @@
-"""Has a release write its fixtures. A fixture that exists is never written again."""
+"""Has a release write its fixtures. A fixture that exists is never written again.
+
+The newest release also writes the list of public names.
+"""
 
 import contextlib
 import gzip
@@ -16,14 +19,14 @@ from functools import partial
 from pathlib import Path
 from unittest import mock
 
-import gateway_surface
-import surface
+import names
 from harness import (
     DATA_ON_VOLUME,
     DURABLE,
     FIXTURES,
     HERE,
     MULTICAST,
+    PREVIOUS_VERSION,
     RELEASES,
     TIMEOUT,
     Cluster,
@@ -63,9 +66,9 @@ def pack(cluster, archive, *patterns):
     for description in cluster.path.rglob("cluster.conf"):
         description.write_text(description.read_text().replace(str(cluster.path), "/proc/self/cwd"))
     patterns += ("paxos.conf", "paxos-founded")
-    names = sorted(path.name for pattern in patterns for path in cluster.path.glob(pattern))
+    files = sorted(path.name for pattern in patterns for path in cluster.path.glob(pattern))
     tar = ["tar", "--sparse", "--owner=0", "--group=0", "--numeric-owner", "-czf", archive]
-    subprocess.run(tar + names, cwd=cluster.path, check=True)
+    subprocess.run(tar + files, cwd=cluster.path, check=True)
     if cluster.path.name.encode() in gzip.decompress(archive.read_bytes()):
         archive.unlink()
         sys.exit(f"{archive.name} would hold the path {cluster.path}")
@@ -688,17 +691,10 @@ def traces(build, archive):
         pack(cluster, archive, "*.pcap*", "outputs.json", "keys")
 
 
-def listing(collect):
-    return lambda build, path: path.write_text("".join(f"{fact}\n" for fact in sorted(collect(build))))
-
-
-def header(build, path):
-    shutil.copyfile(source(build) / "src/capi/paxos.h", path)
-
-
 # By the first release that can write them.
 WRITERS = {
-    "0.2.0": {"paxos.h": header, "replica.tar.gz": replica},
+    "0.1.0": {"stopped.tar.gz": stopped, "killed.tar.gz": killed, "traces.tar.gz": traces},
+    "0.2.0": {"replica.tar.gz": replica},
     "0.3.0": {
         "nodes-stopped.tar.gz": nodes_stopped,
         "nodes-killed.tar.gz": nodes_killed,
@@ -706,7 +702,6 @@ WRITERS = {
         "trimmed.tar.gz": trimmed,
         "grown.tar.gz": grown,
         "positions.tar.gz": positions,
-        "python.txt": listing(surface.python),
     },
     "0.4.0": {
         "joined.tar.gz": joined,
@@ -714,8 +709,6 @@ WRITERS = {
         **{f"typed-{language}.tar.gz": partial(typed, language) for language in LANGUAGES},
         **{f"typed-{language}.json": partial(typed_states, language) for language in LANGUAGES},
         "database.tar.gz": database,
-        "gateway.txt": listing(gateway_surface.values),
-        "calls.txt": listing(gateway_surface.calls),
     },
     "0.5.0": {"events.tar.gz": events, "events.json": event_states},
     "0.6.0": {"late.tar.gz": late, "recovery.tar.gz": recovery, "volume.tar.gz": volume},
@@ -731,14 +724,6 @@ WRITERS = {
         **{f"early-{language}.json": partial(typed_states, language) for language in LANGUAGES},
     },
     "0.9.0": {"went-back.tar.gz": went_back},
-    # Last, because some of these compile against the header.
-    "0.1.0": {
-        "stopped.tar.gz": stopped,
-        "killed.tar.gz": killed,
-        "traces.tar.gz": traces,
-        "surface.txt": listing(surface.everything),
-        "benchmarks.txt": listing(surface.benchmarks),
-    },
 }
 
 
@@ -750,6 +735,8 @@ def main(version):
             if version in since(first) and not (directory / name).exists():
                 write(build, directory / name)
                 print("wrote", directory / name)
+    if version == PREVIOUS_VERSION:
+        names.record(build)
 
 
 if __name__ == "__main__":

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
 # run.sh TEST...: tests the promises to users of earlier releases. A TEST is a module in this directory, or one of
-# its tests, such as long_rolling.From03.test_nodes.
+# its tests, such as long_rolling.Rolling.test_nodes.
 # The TEST parts.sample runs a sample of the modules test_*.py, and parts.rest runs their other tests.
 # run.sh record VERSION: writes the fixtures of a release in releases.txt, once.
 # run.sh build [VERSION]: only builds the releases, or that one.
 #
-# PAXOS_BIN names the program under test; harness.py says what must lie beside it. long_data, long_rolling and `record` run
+# PAXOS_BIN names the program under test; harness.py says what must lie beside it. The long modules and `record` run
 # the releases in PAXOS_RELEASES/COMMIT/target/release, and first build the missing ones from git. With
-# ONLY_RELEASE=VERSION they build no other, so name only tests of that release. SCALE multiplies the long counts.
+# ONLY_RELEASE=VERSION long_data builds no other, so name only tests of that release. SCALE multiplies the long counts.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh
@@ -16,6 +16,7 @@ here=$(dirname "$(readlink -f "$0")")
 [[ ${SCALE-1} =~ ^[1-9][0-9]*$ ]] || die "SCALE must be a whole number of at least 1"
 root=$(dirname "$suite")
 PAXOS_RELEASES=$(realpath -m -- "${PAXOS_RELEASES:-$root/target/releases}")
+previous=$(earlier_releases last)
 
 # build_releases [VERSION]
 build_releases() {
@@ -28,12 +29,9 @@ build_releases() {
         mkdir -p -- "$release"
         # The files get the present time, so that Cargo takes none of them for one of the release before.
         git -C "$root" archive "$commit" | tar -x -m -C "$release"
-        targets=(--lib --bin paxos --bin wire)
-        [[ $version == 0.[123].0 ]] || targets+=(--example typed)
-        [[ $version == 0.[1234].0 ]] || targets+=(--example api_0_5)
-        # Later releases have these programs themselves.
-        [[ $version != 0.4.0 ]] || install -D -m 644 -t "$release/examples" "$here/programs/typed.rs"
-        [[ $version != 0.5.0 ]] || install -D -m 644 -t "$release/examples" "$here/programs/api_0_5.rs"
+        targets=(--lib --bin paxos)
+        # Only the previous release runs typed services and records fixtures.
+        [[ $version != "$previous" ]] || targets+=(--bin wire --examples)
         # Further optimization would take longer than it saves in the tests. Since Cargo 1.91 the releases share their dependencies.
         (cd "$release" && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
             CARGO_PROFILE_RELEASE_DEBUG=false CARGO_BUILD_BUILD_DIR=$PAXOS_RELEASES/build CFLAGS=-O0 \
@@ -50,9 +48,11 @@ fi
 need_programs
 export PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$suite/lib
 if [[ $1 == record ]]; then build_releases "${2:?usage: run.sh record VERSION}"; fi
-if [[ " $*" =~ \ long_(data|rolling) ]]; then build_releases "${ONLY_RELEASE-}"; fi
+if [[ " $*" == *" long_data"* ]]; then build_releases "${ONLY_RELEASE-}"; fi
+if [[ " $*" == *" long_refusal"* ]]; then build_releases 0.6.0; fi
+if [[ " $*" == *" long_rolling"* ]]; then build_releases "$previous"; fi
 
-# Stored data and frozen programs name their ports, so these tests cannot draw any. Without a namespace they take turns,
+# Stored data names its ports, so these tests cannot draw any. Without a namespace they take turns,
 # and refuse to run beside a program that has one of the ports.
 if [[ $1 == record || " $*" == *" long_"* ]]; then required=1; fi
 enter_private_net

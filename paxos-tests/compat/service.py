@@ -6,7 +6,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from harness import FIXTURES, HERE, TIMEOUT, Cluster, compiled, http_request, wait_for
+from harness import HERE, RELEASES, TIMEOUT, Cluster, compiled, http_request, wait_for
 
 HOUR, CENTURY = 3600, 100 * 365 * 24 * 3600
 LANGUAGES = ("rust", "python")
@@ -50,7 +50,7 @@ class Service(Program):
     """programs/service.c, with the library of `build`."""
 
     def __init__(self, cluster, build, number, conf="paxos.conf"):
-        command = [compiled("service", build, FIXTURES / "0.3.0"), conf, str(number), f"data-{number}"]
+        command = [compiled("service", build), conf, str(number), f"data-{number}"]
         super().__init__(cluster, number, command)
 
     def look(self):
@@ -133,12 +133,13 @@ def typed_services(cluster, build, language):
 
 
 class EventService(Program):
-    """A replica of programs/api_0_5.rs or programs/events.py, with the library of `build`."""
+    """A replica of programs/ledger.rs or programs/events.py, with the library of `build`."""
 
     def __init__(self, cluster: Cluster, build: Path, number: int, kind: str) -> None:
         self.number, self.kind = number, kind
         if kind == "ledger":
-            command = [build / "examples/api_0_5", "paxos.conf", str(number)]
+            example = "api_0_5" if build == RELEASES["0.9.0"] else "ledger"
+            command = [build / "examples" / example, "paxos.conf", str(number)]
         else:
             command = [*cluster.python(build), HERE / "programs/events.py", "paxos.conf", str(number), kind]
         super().__init__(cluster, number, command)

@@ -5,21 +5,10 @@ import re
 import subprocess
 from pathlib import Path
 
-from harness import (
-    CURRENT,
-    DURABLE,
-    FIXTURES,
-    HERE,
-    MULTICAST,
-    Cluster,
-    http_request,
-    lines,
-    source,
-    wait_for,
-)
+from harness import DURABLE, HERE, MULTICAST, Cluster, http_request, lines, source, wait_for
 from service import Service
 
-# Every key of every release, in each of its forms. A semicolon separates lines.
+# Every key, in each of its forms. A semicolon separates lines.
 SETTINGS = [
     "interface lo",
     "interface 127.0.0.1",
@@ -138,13 +127,6 @@ BENCHMARKS = {
 }
 
 
-def missing(listing, collect):
-    """The facts that releases have in their file `listing`, and that the current build lacks."""
-    promised = {fact for path in FIXTURES.glob(f"*/{listing}") for fact in path.read_text().splitlines()}
-    assert promised, f"no release has a {listing}"
-    return sorted(promised - collect(CURRENT))
-
-
 def everything(build):
     with Cluster(DURABLE + "status 100ms\n") as cluster:
         cluster.run(build, "paxos keygen keys")
@@ -174,6 +156,33 @@ def python(build):
     with Cluster() as cluster:
         command = [*cluster.python(build), HERE / "python_names.py"]
         return set(subprocess.check_output(command, text=True).splitlines())
+
+
+def rust(build: Path) -> set[str]:
+    """The names that the Rust library exports, and the methods of its types, from its source."""
+
+    def documented(path: Path) -> str:
+        return re.sub(r"#\[doc\(hidden\)\].*\s+(?:(?:#\[|///).*\s+)*(?:pub|impl|fn)", "", path.read_text())
+
+    api, gateway = source(build) / "src/api", source(build) / "src/gateway"
+    modules = {
+        "paxos": api / "lib.rs",
+        "paxos::testing": api / "testing.rs",
+        "paxos::gateway": gateway / "lib.rs",
+    }
+    facts = set()
+    for module, path in modules.items():
+        for items in re.findall(r"(?m)^pub (?:use ([^;]*)|(?:mod|struct|enum) (\w+))", documented(path)):
+            facts.update(f"{module}::{name}" for name in re.findall(r"\w+\b(?!::)", "".join(items)))
+    for path in *api.rglob("*.rs"), *gateway.rglob("*.rs"):
+        types = {
+            fact.split("::")[-1] for fact in facts if ("::gateway::" in fact) == (gateway in path.parents)
+        }
+        blocks = re.findall(r"(?ms)^(impl(?:<[^\n]*?>)?|pub trait) (\w+)(.*?)^\}", documented(path))
+        for kind, name, body in (block for block in blocks if block[1] in types):
+            member = r"(?:fn|const|type)" if kind == "pub trait" else r"pub (?:const |async )?fn"
+            facts.update(f"{name}::{one}" for one in re.findall(rf"(?m)^    {member} (\w+)", body))
+    return facts
 
 
 def flags(cluster, build, command):

@@ -1,7 +1,6 @@
 """The current build opens what the releases have written. record.py describes each fixture."""
 
 import json
-import re
 import shutil
 import unittest
 
@@ -13,7 +12,6 @@ from harness import (
     for_releases,
     lines,
     objects,
-    source,
     wait_for,
     with_fixture,
 )
@@ -48,16 +46,6 @@ class Fixtures(unittest.TestCase):
         self.assertEqual(list(differences(objects(cluster.read("order.json")), now))[:5], [])
         cluster.submit(CURRENT, 0, b"new\n")
         self.assertEqual(cluster.order(CURRENT), cluster.read("order") + b"new\n")
-
-    @for_releases("0.3.0")
-    def test_the_log_has_the_newest_level_and_format_of_its_release(self, version):
-        table = (source(CURRENT) / "docs/HISTORY.md").read_text()
-        [(level, newest)] = re.findall(rf"(?m)^\| {version} \|.* (\d+) \|[^|]* (\d+) \|$", table)
-        with Cluster(fixture=f"{version}/stopped") as cluster:
-            marker = cluster.read("d1/999999999999.log")
-            self.assertEqual(marker[:8], b"PXSG" + int(newest).to_bytes(4, "big"))
-            self.assertRegex(cluster.run(CURRENT, "paxos log dump d1").stdout.decode(), rf"\blevel {level}\b")
-            cluster.run(CURRENT, "paxos log verify d1")
 
     @with_fixture("killed", "0.1.0")
     def test_killed_acceptors_that_hold_different_parts_lose_nothing(self, cluster):

@@ -1,6 +1,6 @@
 """Typed services and databases continue from what the releases have written.
 
-They need the Python package, and the examples `typed` and `api_0_5`.
+They need the Python package, and the examples `typed` and `ledger`.
 """
 
 import json
@@ -8,8 +8,6 @@ import shutil
 import unittest
 from collections.abc import Callable
 
-import gateway_surface
-import surface
 from harness import CURRENT, FIXTURES, HERE, TIMEOUT, Cluster, for_releases, with_fixture
 from service import (
     COMMANDS_AFTER_SNAPSHOT,
@@ -73,10 +71,6 @@ class Services(unittest.TestCase):
     def test_a_database_continues_from_its_records(self, cluster):
         command = [*cluster.python(CURRENT), HERE / "programs/database.py", "continue"]
         self.assertEqual(cluster.spawn("database", command).wait(TIMEOUT), 0)
-
-    def test_their_gateways_answer_as_before(self):
-        gone = surface.missing("calls.txt", gateway_surface.calls)
-        self.assertFalse(len(gone), "\n" + "\n".join(gone))
 
 
 class Events(unittest.TestCase):

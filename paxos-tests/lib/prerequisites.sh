@@ -94,7 +94,7 @@ build_tests() {
     if [[ $levels == *long* && ! $only ]]; then behind "build the earlier releases" "$suite/compat/run.sh" build; fi
     await_builds
     # The steps run copies, so that another build in this checkout does not change them.
-    install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so,libpaxos_python.so,api,api_0_3}
+    install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so,libpaxos_python.so}
     ln -sfn ../debug/examples target/tested/examples
     export PAXOS_BIN=$workspace/target/tested/paxos WIRE_BIN=$workspace/target/tested/wire
 }
@@ -102,7 +102,7 @@ build_tests() {
 build_release() {
     wait_for_steps 0
     begin_step "build the release" "$NO_LIMIT" cargo build --release --target-dir target \
-        --workspace --exclude paxos-tests --exclude paxos-counts --lib --bins --example typed --example api_0_5
+        --workspace --exclude paxos-tests --exclude paxos-counts --lib --bins --example typed --example ledger
     await_builds
 }
 

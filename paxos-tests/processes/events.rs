@@ -65,6 +65,36 @@ fn subscribers_resume_at_any_replica_until_the_tail_has_moved_on() {
 }
 
 #[test]
+fn a_subscriber_polls_its_backlog_and_may_begin_with_the_oldest_or_the_last_events() {
+    let (_cluster, [node]) = nodes::<1>();
+    let ticker = node.service(Ticker::default()).unwrap();
+    ticker.execute(&"b".into(), PATIENCE).unwrap();
+    let mut events = ticker.events("a", EventStart::Now, PATIENCE).unwrap();
+    assert_eq!(events.try_receive(), Ok(None));
+    ["a", "a", "b"].into_iter().for_each(|key| ticker.execute(&key.into(), PATIENCE).unwrap());
+    let (_, last) = pollster::block_on(ticker.read_with_event_id_async(|_| ())).unwrap();
+    assert_eq!(events.backlog(), Ok(2));
+    let first = events.try_receive().unwrap().unwrap();
+    assert_eq!((first.key(), first.json()), ("a", "2"));
+    assert!(matches!(first.value::<String>(), Err(Error::Malformed(_))));
+    let second = pollster::block_on(std::future::poll_fn(|context| events.poll_receive(context)));
+    assert_eq!((second.unwrap().json(), events.try_receive(), events.bookmark()), ("3", Ok(None), Ok(last)));
+    let starts =
+        [EventStart::Oldest, EventStart::After(first.id().to_string().parse().unwrap()), EventStart::Last(1)];
+    assert_eq!(starts.map(|start| next(&mut ticker.events("", start, PATIENCE).unwrap())), [1, 3, 4].map(Ok));
+}
+
+#[test]
+fn a_fixture_of_a_state_machine_takes_encoded_commands() {
+    let mut fixture = paxos::testing::Fixture::of_machine(paxos::Typed::new(Ticker::default())).unwrap();
+    let id = request_id();
+    for _ in 0..2 {
+        assert_eq!(fixture.call_once(id, br#""a""#).unwrap(), br#"{"ok":null}"#);
+    }
+    assert_eq!(Rejection::from_reply(&fixture.call(br#""""#)).unwrap().data(), Ok([1]));
+}
+
+#[test]
 fn a_rejection_keeps_its_code_and_its_data() {
     let (_cluster, [node]) = nodes::<1>();
     let (ticker, empty) = (node.service(Ticker::default()).unwrap(), String::new());

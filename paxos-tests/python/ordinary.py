@@ -1,4 +1,4 @@
-"""A table of ordinary arguments, posts and states, which runs on every release since 0.5.0.
+"""A table of ordinary arguments, posts and states, which also runs on the previous release.
 
 `python3 ordinary.py >recorded/VERSION.jsonl` records what the installed release does with each row.
 Run it on Python 3.11, with ../lib on PYTHONPATH.

@@ -1,7 +1,7 @@
 """events.py CONF ID KIND: a replica with the events of release 0.5.0. Never adapt it to a change.
 
 KIND is `orders`, or one of the package's own services, `locks` and `queues`. The program answers the
-lines that api_0_5.rs describes. Only `orders` can `replay`.
+lines that ledger.rs describes. Only `orders` can `replay`.
 """
 
 import enum

@@ -1,5 +1,5 @@
-/* Uses what paxos.h has gained since 0.2.0; compat/programs/api.c uses the rest. run_bindings.sh builds it with
-   AddressSanitizer, and runs it in an empty directory and a network of its own. */
+/* Uses the functions of paxos.h. run_bindings.sh builds it with AddressSanitizer, and runs it in an empty directory
+   and a network of its own. */
 #define _DEFAULT_SOURCE
 #undef NDEBUG
 #include <assert.h>
@@ -18,7 +18,11 @@
 
 #define OK(call) do { if ((call) != PAXOS_OK) { fprintf(stderr, "line %d: %s\n", __LINE__, paxos_error()); exit(1); } } while (0)
 #define UNTIL(condition) for (int tries = 0; !(condition); usleep(5000)) assert(++tries < 6000)
-enum { LONG = 30000, CALLS = 1000, PADDING = 100000 };
+#define IS(value, text) ((value).length == strlen(text) && !memcmp((value).bytes, text, strlen(text)))
+enum { LONG = 30000, CALLS = 1000, PADDING = 100000, MIB = 1 << 20 };
+
+/* Callers allocate these, so they cannot grow. */
+_Static_assert(sizeof(paxos_status) == 96 && sizeof(paxos_member) == 280 && PAXOS_MEMBERS_MAX == 15, "sizes");
 
 static const char CONF[] = "acceptors unicast 1=127.0.0.1:7200\nproposers unicast 1=127.0.0.1:7201\n"
                            "clients unicast\nlearners unicast\nheartbeat 20ms\nsuspect 500ms\ndata none\n";
@@ -388,6 +392,136 @@ static void busy_handles_spin(void) {
     paxos_replica_close(replica), paxos_node_close(node);
 }
 
+static paxos_node *open_with_a_file(const char *name, const char *settings) {
+    FILE *file = fopen("paxos.conf", "w");
+    assert(file && fprintf(file, "%s%s", CONF, settings) > 0 && !fclose(file));
+    return paxos_node_open("paxos.conf", 1, name);
+}
+
+static void clients_resume_and_learners_begin_anywhere(void) {
+    static char big[MIB + 1];
+    paxos_node *node = open_with_a_file("guests", "keep 16MiB\nmtu 9000\n");
+    paxos_client *client = paxos_client_open_auto("paxos.conf");
+    paxos_learner *learner = paxos_learner_open_with("paxos.conf", 0, NULL, PAXOS_AUTO_ID | PAXOS_OLDEST | PAXOS_PASSIVE);
+    uint64_t count, ticket;
+    paxos_value first, value;
+    assert(paxos_resume_after(client, LONG, &count) == PAXOS_CONFIGURATION);
+    assert(paxos_submit(client, big, MIB + 1, NULL) == PAXOS_TOO_LONG);
+    OK(paxos_submit(client, "first", 5, NULL));
+    OK(paxos_receive(learner, LONG, &first));
+    assert(IS(first, "first") && first.client == paxos_client_id(client));
+    OK(paxos_client_reload_keys(client) || paxos_learner_reload_keys(learner) || paxos_node_reload_keys(node));
+    paxos_learner_close(learner), paxos_client_close(client);
+
+    for (uint64_t before = 0; before < 2; before++) {
+        client = paxos_client_open("paxos.conf", 2);
+        assert(paxos_resume_after(client, LONG, &count) == PAXOS_OK && count == before);
+        OK(paxos_submit(client, "second", 6, NULL));
+        OK(paxos_client_finish(client));
+    }
+    learner = paxos_learner_open("paxos.conf", 2, &first.position);
+    assert(paxos_receive(learner, LONG, &value) == PAXOS_OK && IS(value, "second") && paxos_learner_fd(learner) >= 0);
+    paxos_learner_close(learner);
+    learner = paxos_learner_open("paxos.conf", 3, &(paxos_position){.log_id = first.position.log_id == 1 ? 2 : 1});
+    assert(paxos_receive(learner, LONG, &value) == PAXOS_ENDED && paxos_error_kind() == PAXOS_KIND_OTHER_ORDER);
+    paxos_learner_close(learner);
+
+    client = paxos_node_client(node);
+    for (int id = 10, result = PAXOS_OK; result != PAXOS_TRIMMED; id++) {
+        assert(result == PAXOS_OK && id < 110);
+        for (int i = 0; i < 8; i++) OK(paxos_submit(client, big, MIB, &ticket));
+        OK(paxos_wait(client, ticket, LONG));
+        learner = paxos_learner_open_with("paxos.conf", id, NULL, PAXOS_PASSIVE);
+        result = paxos_receive(learner, LONG, &value);
+        paxos_learner_close(learner);
+    }
+    assert(paxos_error_kind() == PAXOS_KIND_TRIMMED);
+    learner = paxos_learner_open_oldest("paxos.conf", 4);
+    assert(paxos_receive(learner, LONG, &value) == PAXOS_OK && value.position.instance > first.position.instance);
+    paxos_learner_close(learner), paxos_client_close(client), paxos_node_close(node);
+}
+
+/* It keeps its position and the library's records itself. */
+typedef struct { state counts; uint32_t version; paxos_position last; size_t length; uint8_t records[1 << 16]; } database;
+
+static int apply_unless_broken(void *context, const paxos_value *command, paxos_buffer *reply) {
+    return IS(*command, "break") || apply(context, command, reply);
+}
+static int stored_position(void *context, paxos_position *last) { return *last = ((database *)context)->last, !last->log_id; }
+static void set_version(void *context, uint32_t version) { ((database *)context)->version = version; }
+static int on_upgrade(void *context, uint32_t version) { return ((state *)context)->count += 10 * version, 0; }
+static int store_record(void *context, const paxos_position *last, const uint8_t *record, size_t length, int replaces) {
+    database *d = context;
+    if (replaces) d->length = 0;
+    memcpy(d->records + d->length, record, length);
+    d->length += length, d->last = *last;
+    return 0;
+}
+static int load_records(void *context, paxos_buffer *records) {
+    return paxos_append(records, ((database *)context)->records, ((database *)context)->length), 0;
+}
+
+static void a_database_gets_its_version_and_its_request_ids_back(void) {
+    static database d;
+    paxos_service service = {
+        .size = sizeof service,
+        .machine = {.context = &d, .apply = apply_unless_broken, .position = stored_position},
+        .service_name = "database",
+        .lowest_version = 1,
+        .highest_version = 2,
+        .set_version = set_version,
+        .on_upgrade = on_upgrade,
+        .store_record = store_record,
+        .load_records = load_records,
+    };
+    paxos_node *node = paxos_node_open_text(CONF, 1, "database");
+    paxos_replica *replica = paxos_node_replica(node, &service);
+    paxos_request_id id;
+    OK(paxos_request_id_from_key("abc", 3, &id));
+    assert(id.client == 0xba7816bf8f01cfea && id.sequence == 0x414140de5dae2223 && call(replica, &id, "add") == 1);
+    OK(paxos_replica_upgrade(replica, 2, LONG));
+    OK(paxos_replica_reload_keys(replica));
+    paxos_replica_close(replica);
+    d.version = 0;
+    replica = paxos_node_replica(node, &service);
+    assert(call(replica, &id, "add") == 1 && call(replica, NULL, "add") == 22 && d.version == 2);
+    paxos_bytes reply;
+    paxos_position failed, before = d.last;
+    assert(paxos_call(replica, "break", 5, LONG, &reply) == PAXOS_ENDED && paxos_error_kind() == PAXOS_KIND_STATE_MACHINE);
+    assert(paxos_error_position(&failed) && failed.log_id == before.log_id && failed.instance > before.instance);
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
+static sem_t resume;
+static int apply_after_a_pause(void *context, const paxos_value *command, paxos_buffer *reply) {
+    if (IS(*command, "pause")) sem_wait(&resume);
+    return apply(context, command, reply);
+}
+static int fail_to_write(void *view, paxos_writer *to) { return (void)view, (void)to, 1; }
+static void call_within(void *context, void *replica) {
+    assert(context && paxos_call(replica, "x", 1, LONG, &(paxos_bytes){0}) == PAXOS_REENTRANT);
+}
+
+static void failed_calls_and_saves_say_what_happened(void) {
+    state s;
+    paxos_service service = service_of(&s);
+    service.machine.apply = apply_after_a_pause, service.write_view = fail_to_write;
+    sem_init(&resume, 0, 0);
+    paxos_node *node = open_with_a_file("failures", "");
+    paxos_replica *replica = paxos_replica_open_service("paxos.conf", 2, "unsaved", &service);
+    assert(!paxos_replica_open("paxos.conf", 3, "unsaved", service.machine) && paxos_error_kind() == PAXOS_KIND_STORAGE);
+    assert(call(replica, NULL, "x") == 1);
+    OK(paxos_read(replica, LONG, call_within, replica));
+    paxos_bytes reply;
+    UNTIL(paxos_call(replica, "pause", 5, 100, &reply) == PAXOS_TIMED_OUT && paxos_error_outcome() == PAXOS_OUTCOME_UNKNOWN);
+    sem_post(&resume);
+    assert(call(replica, NULL, "x") == 3 && paxos_replica_save(replica, LONG) == PAXOS_NOT_SAVED);
+    paxos_status status;
+    UNTIL(paxos_replica_status(replica, &status) == PAXOS_OK && status.save_failed);
+    assert(status.agreement == PAXOS_AGREEMENT_UNCHECKED && paxos_replica_stop(replica) == PAXOS_NOT_SAVED);
+    paxos_replica_close(replica), paxos_node_close(node);
+}
+
 int main(void) {
     paxos_set_logger(PAXOS_LOG_INFO, note, &messages);
     paxos_node *node = paxos_node_open_text(CONF, 1, "node");
@@ -402,6 +536,9 @@ int main(void) {
     a_signal_that_is_blocked_after_opening_waits_under_load();
     a_new_node_joins();
     busy_handles_spin();
+    clients_resume_and_learners_begin_anywhere();
+    a_database_gets_its_version_and_its_request_ids_back();
+    failed_calls_and_saves_say_what_happened();
     paxos_set_logger(0, NULL, NULL);
     assert(messages > 0);
     return puts("whole_api.c: ok"), 0;

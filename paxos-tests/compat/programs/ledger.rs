@@ -1,31 +1,25 @@
-//! Uses what the Rust library has gained in release 0.5.0. Never adapt it to a change.
+//! `ledger CONF ID` runs a replica of a service with events and binary commands in `replica-ID`. The
+//! fixtures hold its commands and snapshots, so its types and rules must stay as they are.
 //!
-//! Without arguments it runs the only node of `paxos.conf`, and checks the whole API. With
-//! `CONF ID` it runs a replica of the ledger in `replica-ID`, and answers each line of its input:
+//! It answers each line of its input:
 //!
 //! - `history 1` and `history 2` make two parts of a history. They print the replies to the
 //!   commands that have request keys, and `retry` repeats all those commands.
 //! - `more` applies a new command, and prints the key of its event.
 //! - `replay` checks the directory `archive`, which must hold the history from its second part on.
 //! - `save` saves the state, `look` prints it as JSON, and `url` prints the gateway's address.
-#![allow(deprecated)]
 
-use paxos::gateway::{Calls, Gateway, Problem, Server, StartError};
-use paxos::testing::Fixture;
+use paxos::gateway::Calls;
 use paxos::{
-    Agreement, CallError, Client, Codec, Config, Context, Error, Event, EventId, EventStart, Events, Learner,
-    LearnerOptions, Node, ParseEventIdError, PendingOutcome, Rejection, Replay, ReplayPoint, Replayed,
+    Agreement, Codec, Config, Context, EventId, EventStart, Rejection, Replay, ReplayPoint, Replayed,
     Replica, RequestId, Service, StateMachine, Typed,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fmt::Debug;
-use std::hash::Hash;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
-use std::time::{Duration, Instant, SystemTime};
+use std::time::{Duration, SystemTime};
 
 type Outcome<T = ()> = Result<T, Box<dyn std::error::Error>>;
 type LedgerReplica = Replica<Typed<Ledger>>;
@@ -164,130 +158,6 @@ impl Service for Ledger {
     }
 }
 
-fn deposit(amount: u64) -> Command {
-    Command::Deposit { amount, note: None }
-}
-
-fn block_on<T>(future: impl Future<Output = T> + Send) -> T {
-    let (mut future, deadline) = (Box::pin(future), Instant::now() + LONG);
-    loop {
-        if let Poll::Ready(output) = future.as_mut().poll(&mut std::task::Context::from_waker(Waker::noop()))
-        {
-            return output;
-        }
-        assert!(Instant::now() < deadline, "waited in vain");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
-fn traits() {
-    fn sent<T: Send + Unpin + Debug>() {}
-    fn data<T: Clone + Eq + Send + Sync + Debug>() {}
-    fn key<T: Copy + Default + Hash>() {}
-    fn copied<T: Copy + Debug>() {}
-    fn error<T: std::error::Error + Send + Sync + 'static>() {}
-
-    sent::<(Events, PendingOutcome<Ledger>, Replay, Replayed<Ledger>, Fixture<Typed<Ledger>>)>();
-    data::<(Event, EventId, EventStart, Codec, ParseEventIdError)>();
-    key::<EventId>();
-    copied::<(Codec, EventStart, ReplayPoint)>();
-    error::<ParseEventIdError>();
-    error::<Rejection>();
-    let _: fn(Server) -> Result<(), StartError> = Server::run;
-    let _: Problem = Rejection::from("why").into();
-    let _: Gateway = Gateway::new().allow_origin("https://app.invalid");
-}
-
-fn unit_tests() -> Outcome {
-    let mut ledger = Fixture::new(Ledger::default());
-    assert_eq!(ledger.execute(&deposit(2))?, 2);
-    ledger.upgrade(2)?;
-    assert!(matches!(ledger.upgrade(3), Err(Error::Unsupported(_))));
-    ledger.execute(&Command::Remind { seconds: HOUR })?;
-    ledger.advance(Duration::from_secs(HOUR));
-    let keys: Vec<String> = ledger.take_events().iter().map(|event| event.key().into()).collect();
-    assert_eq!(keys, ["money/in", "balance", "upgraded", "reminder"]);
-    assert_eq!(ledger.state().cents, 200);
-
-    let mut ledger = Fixture::of_machine(Typed::new(Ledger::default()))?;
-    for _ in 0..2 {
-        let id = RequestId::from_key(b"key");
-        assert_eq!(ledger.call_once(id, br#"["ledger",{"deposit":{"amount":1}}]"#)?, br#"{"ok":1}"#);
-    }
-    let reply = ledger.call(br#"["ledger",{"withdraw":{"amount":9}}]"#);
-    assert_eq!(reply, br#"{"rejected":"too little is left","code":"overdrawn","data":1}"#);
-    assert_eq!(Rejection::from_reply(&reply).ok_or("no rejection")?.data::<u64>()?, 1);
-    Ok(())
-}
-
-fn events(ledger: &LedgerReplica) -> Outcome {
-    let (euros, start) = ledger.read_with_event_id(LONG, |ledger| ledger.euros)?;
-    assert_eq!((euros, start, "start".parse()), (0, EventId::START, Ok(start)));
-    let mut money: Events = ledger.events("money/", EventStart::Now, LONG)?;
-    assert_eq!((money.try_receive()?, money.receive(Duration::ZERO)), (None, Err(Error::TimedOut)));
-    for amount in 1..=3 {
-        ledger.execute(&deposit(amount), LONG)?;
-    }
-    let (_, last) = block_on(ledger.read_with_event_id_async(|_| ()))?;
-    assert_eq!(money.backlog()?, 3);
-    let first: Event = money.receive(LONG)?;
-    assert_eq!((first.key(), first.json(), first.value()?), ("money/in", "[1,null]", (1, ())));
-    assert!(matches!(first.value::<String>(), Err(Error::Malformed(_))));
-    let second = block_on(money.receive_async())?;
-    assert_eq!(block_on(std::future::poll_fn(|context| money.poll_receive(context)))?.json(), "[3,null]");
-    assert_eq!((money.try_receive()?, money.bookmark()?), (None, last));
-
-    let after = EventStart::After(first.id().to_string().parse()?);
-    assert_eq!(block_on(ledger.events_async("money/", after))?.receive(LONG)?, second);
-    assert_eq!(ledger.events("", EventStart::Oldest, LONG)?.receive(LONG)?, first);
-    assert_eq!(ledger.events("", EventStart::Last(1), LONG)?.receive(LONG)?.id(), last);
-    let foreign = EventStart::After("1.0.1-00000000".parse()?);
-    assert_eq!(ledger.events("", foreign, LONG).err(), Some(Error::EventsLost));
-    assert_eq!("nonsense".parse::<EventId>(), Err(ParseEventIdError));
-    Ok(())
-}
-
-fn rejections(ledger: &LedgerReplica) -> Outcome {
-    let too_much = Command::Withdraw { amount: 100 };
-    let rejection = ledger.try_execute(&too_much, LONG)?.err().ok_or("it was applied")?;
-    assert_eq!((rejection.code(), rejection.data()), (Some("overdrawn"), Ok(6)));
-    let pending: PendingOutcome<Ledger> = ledger.execute_async(&too_much).outcome();
-    assert_eq!(block_on(pending)?, Err(rejection.clone()));
-    let refusal = CallError::Refused(Error::Rejected(rejection.reason().into()));
-    assert_eq!(ledger.execute(&too_much, LONG), Err(refusal));
-    Ok(())
-}
-
-fn binary_commands(config: &Config) -> Outcome {
-    let mut learner = Learner::open_with(config, LearnerOptions::new())?;
-    loop {
-        let value = learner.receive(LONG)?;
-        if let Some(command) = value.command().filter(|bytes| Codec::of(bytes) == Codec::MessagePack) {
-            assert!(command.starts_with(b"\xc1M"));
-            let json: Value = serde_json::from_slice(&Codec::json_of(command))?;
-            assert_eq!((&json[0], &json[1]["deposit"]["amount"]), (&json!("ledger"), &json!(1)));
-            return Ok(());
-        }
-    }
-}
-
-fn whole_api() -> Outcome {
-    traits();
-    unit_tests()?;
-    let node = Node::open(&Config::load("paxos.conf")?, 1, "data-1")?;
-    let ledger = node.service(Ledger::default())?;
-    ledger.wait_ready(LONG)?;
-    events(&ledger)?;
-    rejections(&ledger)?;
-    let config = Config::load("data-1")?;
-    binary_commands(&config)?;
-    assert!(matches!(Client::open_auto(&config)?.resume_after(LONG), Err(Error::Configuration(_))));
-    let members = node.members().lead_any(LONG)?;
-    assert!(members.seeds.contains(&members.nodes[0].address) && !node.could_found_again());
-    println!("ok: Rust");
-    Ok(())
-}
-
 fn apply_with_keys(ledger: &LedgerReplica, part: usize) -> Outcome<Vec<Value>> {
     let note = Some(format!("part {part}"));
     let commands = [
@@ -388,8 +258,7 @@ fn serve(conf: &str, id: u16) -> Outcome {
 
 fn main() -> Outcome {
     match &std::env::args().collect::<Vec<_>>()[1..] {
-        [] => whole_api(),
         [conf, id] => serve(conf, id.parse()?),
-        _ => Err("usage: api_0_5 [CONF ID]".into()),
+        _ => Err("usage: ledger CONF ID".into()),
     }
 }
