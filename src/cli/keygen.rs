@@ -47,8 +47,9 @@ pub fn append(path: &Path, id: Option<u8>) -> Result<u8, String> {
         return Err(format!("{}: has a key {id} already; give the new one another id", path.display()));
     }
     let key = random(id)?;
+    let old = Zeroizing::new(std::fs::read(path).map_err(|error| format!("{}: {error}", path.display()))?);
     // The last line may lack its newline. An empty line does no harm.
-    let text = Zeroizing::new([b"\n", key.line().as_bytes()].concat());
+    let text = wire::syntax::text::encode_like(&old, &Zeroizing::new(["\n", &key.line()].concat()));
     let opened = OpenOptions::new().append(true).open(path);
     let written = opened.and_then(|mut file| file.write_all(&text).and_then(|()| file.sync_all()));
     written.map_err(|error| format!("{}: {error}", path.display()))?;
@@ -67,6 +68,15 @@ mod tests {
     use super::*;
     use std::os::unix::fs::PermissionsExt;
     use tempfile::tempdir;
+
+    #[test]
+    fn a_key_file_of_windows_takes_another_key() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let text = format!("\u{feff}# café\r\n{}\r\n", random(1).unwrap().line().trim_end());
+        std::fs::write(&file, Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes))).unwrap();
+        assert_eq!(append(file.path(), None), Ok(2));
+        assert_eq!(Keys::load(file.path()).unwrap().ids(), "1, 2");
+    }
 
     #[test]
     fn a_new_file_has_one_key_for_its_owner_and_is_never_overwritten() {

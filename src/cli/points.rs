@@ -1,12 +1,13 @@
 //! Positions, times and ages as people write them.
 
+use jiff::Zoned;
 use jiff::civil::{DateTime, Time};
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::{Offset, TimeZone};
-use jiff::{SignedDuration, Span, SpanRelativeTo, Zoned};
 use paxos_core::procedures::archive::Timestamp;
 use paxos_core::protocol::safety::value_list::Position;
 use std::time::Duration;
+use wire::syntax::duration;
 
 const FORMS: &str = "write a position such as 5f3c09aa.17.3, or a time such as 14:03, \"yesterday 14:03:20\", \
     \"2026-03-01 14:03 UTC\", 2026-03-01T14:03:20+01:00 or \"10 minutes ago\"";
@@ -32,7 +33,7 @@ pub fn position_or_time(text: &str) -> Result<PositionOrTime, String> {
 
 /// A length of time such as `7d` or `90min`.
 pub fn age(text: &str) -> Result<Duration, String> {
-    let age = length(text).and_then(|age| Duration::try_from(age).ok()).filter(|age| age.as_secs() > 0);
+    let age = duration::parse(text).filter(|age| age.as_secs() > 0);
     age.ok_or_else(|| "write a time of at least a second with its unit, such as 90min, 12h, 7d or 4w".into())
 }
 
@@ -49,16 +50,12 @@ pub fn local(time: Timestamp) -> Option<String> {
     (!local.offset().is_zero()).then(|| local.strftime("%F %T%.f %:z").to_string())
 }
 
-fn length(text: &str) -> Option<SignedDuration> {
-    text.parse::<Span>().ok()?.to_duration(SpanRelativeTo::days_are_24_hours()).ok()
-}
-
 fn read(text: &str, now: &Zoned) -> Result<PositionOrTime, String> {
     // A log id has eight digits, which tells a position from a date such as 1.3.2026.
     if let Some(position) = text.parse().ok().filter(|_| text.find('.') == Some(8)) {
         return Ok(PositionOrTime::Position(position));
     }
-    let time = match (text.parse::<jiff::Timestamp>(), length(text)) {
+    let time = match (text.parse::<jiff::Timestamp>(), duration::parse_signed(text)) {
         (Ok(time), _) => time,
         _ if text.starts_with('@') => text[1..]
             .parse()

@@ -99,11 +99,9 @@ fn check_dates(certificate: &CertificateDer<'_>, provider: &CryptoProvider) -> O
     }
 }
 
-/// A chain that was joined from several files may have a byte-order mark before each part.
 fn read(path: &Path) -> Result<String, StartError> {
-    let bytes =
-        std::fs::read(path).map_err(|error| refuse(path, format!("cannot read the file: {error}")))?;
-    Ok(String::from_utf8_lossy(&bytes).replace('\u{feff}', ""))
+    let text = wire::syntax::text::read(path);
+    text.map(|text| text.to_string()).map_err(|error| refuse(path, format!("cannot read the file: {error}")))
 }
 
 fn refuse(path: &Path, sentence: impl Display) -> StartError {

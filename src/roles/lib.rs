@@ -23,7 +23,7 @@ use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
-use wire::syntax::duration::Span;
+use wire::syntax::duration;
 
 const ONLY_ROLES: &str = "This quick build has only the four roles. \
     For all commands, run `cargo install --locked --path .` in the checkout.";
@@ -131,7 +131,7 @@ pub fn load_for(path: &Path, id: Option<u16>) -> Result<Conf, CommandError> {
 
 /// Reads a number of seconds in this range.
 pub fn seconds(range: RangeInclusive<f64>) -> impl Fn(&str) -> Result<Duration, String> + Clone {
-    move |word| match Span::parse(word).ok().and_then(|span| span.duration()) {
+    move |word| match duration::parse_seconds(word) {
         Some(time) if range.contains(&time.as_secs_f64()) => Ok(time),
         _ => Err(format!("write a number of seconds from {} to {}", range.start(), range.end())),
     }

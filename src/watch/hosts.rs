@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 /// The first name of each address on this system; none where there is no such file.
 pub fn load() -> BTreeMap<IpAddr, String> {
-    parse(&std::fs::read_to_string("/etc/hosts").unwrap_or_default())
+    parse(&wire::syntax::text::read("/etc/hosts".as_ref()).unwrap_or_default())
 }
 
 fn parse(text: &str) -> BTreeMap<IpAddr, String> {

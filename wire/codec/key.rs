@@ -6,6 +6,7 @@
 
 use crate::HeldKey;
 use crate::syntax::shell::quoted;
+use crate::syntax::text::decode;
 use hkdf::Hkdf;
 use hkdf::hmac::digest::Output;
 use sha2::{Digest, Sha256};
@@ -63,15 +64,9 @@ impl Key {
 
     /// The line for a key file, with its newline.
     pub fn line(&self) -> Zeroizing<String> {
-        use fmt::Write;
+        let digits = Zeroizing::new(hex::encode(&self.secret.0[..]));
         // Allocated at once, because a string that grows leaves copies in memory.
-        let mut line = Zeroizing::new(String::with_capacity(4 + 2 * KEY_LEN + 1));
-        write!(line, "{} ", self.id).expect("a string takes it");
-        for byte in self.secret.0 {
-            write!(line, "{byte:02x}").expect("a string takes it");
-        }
-        line.push('\n');
-        line
+        Zeroizing::new([self.id.to_string().as_str(), " ", &digits, "\n"].concat())
     }
 
     /// Derives bytes from the key that differ for every purpose. Nobody can compute them without
@@ -137,9 +132,7 @@ impl Keys {
                 FILE_MAX / 1024
             ));
         }
-        let text = std::str::from_utf8(&text)
-            .map_err(|_| format!("{name}: this is not a key file, because it is not text"))?;
-        Keys::parse(text).map_err(|(line, why)| match line {
+        Keys::parse(&decode(&text)).map_err(|(line, why)| match line {
             Some(line) => format!("{name}:{line}: {why}"),
             None => format!("{name}: {why}"),
         })
@@ -151,8 +144,6 @@ impl Keys {
     /// The number of the first wrong line, from 1 on, and what is wrong with it.
     pub fn parse(text: &str) -> Result<Keys, (Option<usize>, String)> {
         let mut keys = Keys(heapless::Vec::new());
-        // Some editors begin a file with a byte order mark.
-        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for (number, line) in (1..).zip(text.lines()) {
             let mut words = line.split('#').next().unwrap_or_default().split_whitespace();
             let Some(id) = words.next() else { continue };
@@ -228,12 +219,7 @@ impl Keys {
 /// drawn at random.
 fn secret(digits: &str) -> Option<Secret> {
     let mut secret = Secret([0; KEY_LEN]);
-    if digits.len() != 2 * KEY_LEN || !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
-        return None;
-    }
-    for (byte, at) in secret.0.iter_mut().zip((0..).step_by(2)) {
-        *byte = u8::from_str_radix(&digits[at..at + 2], 16).ok()?;
-    }
+    hex::decode_to_slice(digits, &mut secret.0).ok()?;
     secret.0.iter().any(|byte| *byte != secret.0[0]).then_some(secret)
 }
 
@@ -305,10 +291,9 @@ mod tests {
     }
 
     #[test]
-    fn fingerprints_tell_keys_with_one_id_apart_and_a_byte_order_mark_changes_nothing() {
+    fn fingerprints_tell_keys_with_one_id_apart() {
         let line = |first: u8| Key::new(2, core::array::from_fn(|at| first + at as u8)).line().to_string();
         let held = |text: &str| Keys::parse(text).unwrap().held();
         assert_ne!(held(&line(1)), held(&line(2)));
-        assert_eq!(held(&line(1)), held(&format!("\u{feff}{}", line(1))));
     }
 }

@@ -3,3 +3,4 @@
 pub mod conf;
 pub mod duration;
 pub mod shell;
+pub mod text;

@@ -12,7 +12,6 @@ mod linux;
 use linux::{drops, join};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::Errno;
-use std::fs;
 use std::io::{self, Read};
 use std::net::{SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
@@ -65,10 +64,7 @@ impl Live {
         let described = conf.join("cluster.conf");
         let conf = if described.exists() { &described } else { conf };
         let named = |what: String| format!("{}: {what}", conf.display());
-        let text = fs::read_to_string(conf).map_err(|error| match error.kind() {
-            io::ErrorKind::InvalidData => named("not a configuration: it is not text".into()),
-            _ => named(error.to_string()),
-        })?;
+        let text = wire::syntax::text::read(conf).map_err(|error| named(error.to_string()))?;
         let LiveConf { groups, interface, key } = read(&text).map_err(named)?;
         let open = |group: SocketAddr| match join(group, &interface) {
             Ok(socket) => Ok((socket, group)),
@@ -231,12 +227,12 @@ mod tests {
         let [_, high, mid, low] = std::process::id().to_be_bytes();
         let address = Ipv4Addr::new(239, 128 | high & 63, mid, low);
         let path = std::env::temp_dir().join(format!("wire-live-{}.conf", std::process::id()));
-        let mut file = fs::File::create(&path).expect("it can be written");
+        let mut file = std::fs::File::create(&path).expect("it can be written");
         let text = format!("{CONF}key our.key\n").replace("239.0.0.1", &address.to_string());
         file.write_all(text.as_bytes()).expect("there is space");
         let live = Live::open(&path, Arc::default()).expect("loopback is there");
         assert_eq!(live.key_file(), Some(&*path.with_file_name("our.key")));
-        fs::remove_file(&path).expect("it is ours");
+        std::fs::remove_file(&path).expect("it is ours");
         let sender = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has ports");
         socket2::SockRef::from(&sender).set_multicast_if_v4(&Ipv4Addr::LOCALHOST).expect("it is there");
         sender.send_to(b"PX 1", (address, 6000)).expect("loopback takes it");

@@ -215,14 +215,15 @@ fn describe(command: &MemberCommand, conf: &Conf, outcome: &MemberOutcome) -> St
 fn table(outcome: &MemberOutcome) -> String {
     let mut nodes = Vec::from_iter(outcome.predecessors.iter().chain(&outcome.list.nodes));
     nodes.sort_by_key(|node| node.id);
-    let width = nodes.iter().map(|node| members::address(node).len()).fold(7, usize::max);
     let rows = nodes.iter().map(|node| {
         let state = if node.successor.is_some() { "votes until it is replaced" } else { node.seat.name() };
         let leads = if outcome.leader == Some(node.id) && node.seat.votes() { ", leads" } else { "" };
         let preferred = if outcome.list.leader == Some(node.id) { ", preferred leader" } else { "" };
-        format!("{:<5} {:<width$}  {state}{leads}{preferred}\n", node.id, members::address(node))
+        vec![node.id.to_string(), members::address(node), format!("{state}{leads}{preferred}")]
     });
+    let head = ["id  ", "address", "state"].map(String::from).to_vec();
+    let lines = paxos_core::text::align(&Vec::from_iter([head].into_iter().chain(rows)), 2, |_| true);
     let note =
         if outcome.leader.is_none() { "No leader answers, so the list may be outdated.\n" } else { "" };
-    format!("id    {:<width$}  state\n{}{note}", "address", rows.collect::<String>())
+    format!("{}\n{note}", lines.join("\n"))
 }

@@ -92,7 +92,7 @@ impl Conf {
 
 /// The node that this directory belongs to, if it has a description.
 pub fn node_of(directory: &Path) -> Option<u16> {
-    id_in(&fs::read_to_string(directory.join(FILE)).ok()?)
+    id_in(&wire::syntax::text::read(&directory.join(FILE)).ok()?)
 }
 
 /// What to do, if the description of a directory does not fit any of its logs.

@@ -4,13 +4,14 @@ use std::fs::File;
 use std::io::{self, ErrorKind, Read};
 use std::path::Path;
 
-use super::diagnostics::{At, Diagnostics};
+use super::diagnostics::Diagnostics;
+use wire::syntax::text::decode;
 
 /// The longest file to read, so that a wrong path (a disk image, `/dev/zero`) cannot fill the
 /// memory.
 const FILE_MAX: usize = 64 * 1024;
 
-/// The text of the file at `path`, without a byte order mark.
+/// The text of the file at `path`.
 pub(super) fn read_text(path: &Path) -> Result<String, Diagnostics> {
     let name = path.to_string_lossy();
     let bytes = read(path).map_err(|error| Diagnostics::one(&name, None, why_unreadable(&error)))?;
@@ -18,7 +19,7 @@ pub(super) fn read_text(path: &Path) -> Result<String, Diagnostics> {
         let text = "the file is over 64 KiB, which no configuration is; is this the right file?";
         return Err(Diagnostics::one(&name, None, text.to_string()));
     }
-    text(bytes).map_err(|(at, text)| Diagnostics::one(&name, Some(at), text))
+    Ok(decode(&bytes).to_string())
 }
 
 /// A sentence that says why a file cannot be read, and what to do.
@@ -42,20 +43,4 @@ fn read(path: &Path) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     File::open(path)?.take(FILE_MAX as u64 + 1).read_to_end(&mut bytes)?;
     Ok(bytes)
-}
-
-fn text(mut bytes: Vec<u8>) -> Result<String, (At, String)> {
-    if bytes.starts_with(&[0xff, 0xfe]) || bytes.starts_with(&[0xfe, 0xff]) {
-        let at = At { line: 1, column: 1 };
-        return Err((at, "the file is UTF-16, not UTF-8; save it as UTF-8 text".to_string()));
-    }
-    if bytes.starts_with("\u{feff}".as_bytes()) {
-        bytes.drain(..3);
-    }
-    String::from_utf8(bytes).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let byte = error.as_bytes()[valid];
-        let text = format!("byte 0x{byte:02x} is not UTF-8; save the file as UTF-8 text");
-        (At::behind(&String::from_utf8_lossy(&error.as_bytes()[..valid])), text)
-    })
 }

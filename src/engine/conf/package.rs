@@ -93,7 +93,7 @@ impl Package {
 
     /// The data directory that the line `CLUSTER=` of a node's unit names.
     pub fn declared_directory(&self, id: u16) -> Option<PathBuf> {
-        let text = fs::read_to_string(self.environment_file(id)).ok()?;
+        let text = wire::syntax::text::read(&self.environment_file(id)).ok()?;
         let words = |name| {
             let value =
                 text.lines().rev().find_map(|line| line.trim().strip_prefix(name)).unwrap_or_default();

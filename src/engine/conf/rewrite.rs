@@ -55,7 +55,7 @@ impl Conf {
 
     pub(super) fn save_lines(&self, keys: &[&str]) -> io::Result<bool> {
         let path = fs::canonicalize(self.file())?;
-        let old = fs::read_to_string(&path)?;
+        let old = wire::syntax::text::read(&path)?;
         let (before, after) = (Conf::parse(&old, "").map_err(io::Error::other)?.text(), self.text());
         let is_changed = |line: &&str| keys.contains(&key_of(line)) && before.lines().all(|old| old != *line);
         let mut lines: Vec<String> =
@@ -70,7 +70,8 @@ impl Conf {
         }
         let text = format!("{}\n{}", lines.join("\n"), self.note());
         Conf::parse(&text, "").map_err(io::Error::other)?;
-        replace_file(&path, &text)
+        // The file keeps its encoding and its line ends until a line changes.
+        Ok(text != *old && replace_file(&path, &text)?)
     }
 
     /// The line that [`read_note`] reads, or nothing.

@@ -90,7 +90,7 @@ fn only_stored_id(request: &JoinRequest<'_>) -> Option<u16> {
 /// Without such an answer the file stays as it is.
 fn refresh(request: &JoinRequest<'_>, id: u16, key: Option<&Path>) -> Result<(), MemberError> {
     let path = (request.directory)(id).join(FILE);
-    if fs::read_to_string(&path).is_ok_and(|text| text.contains(VOTER_NOTE))
+    if wire::syntax::text::read(&path).is_ok_and(|text| text.contains(VOTER_NOTE))
         && let Ok(stored) = Conf::load(&path)
         && let Ok(answer) = fetch(&JoinRequest { id: Some(id), timeout: ATTEMPT, ..*request }, key)
         && answer.is_joining

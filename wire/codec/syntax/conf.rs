@@ -13,19 +13,9 @@ const EXCERPT_MAX: usize = 40;
 /// Linux's `IFNAMSIZ` without the zero byte at the end.
 const INTERFACE_NAME_MAX: usize = 15;
 
-/// The words of each line, without comments. Lines end with LF, CR LF or CR.
+/// The words of each line of a [decoded](super::text::decode) text, without comments.
 pub fn lines(text: &str) -> impl Iterator<Item = Vec<Word<'_>>> {
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    (1..).zip(split(text)).map(|(line, text)| words(line, text))
-}
-
-/// A stray CR among lines that end with LF is whitespace, and does not end a comment. A file whose
-/// four required lines end with CR has at least three.
-fn split(text: &str) -> impl Iterator<Item = &str> {
-    let bare: usize = text.lines().map(|line| line.trim().matches('\r').count()).sum();
-    let ends_lines = bare >= 3 || !text.contains('\n');
-    let lines = text.split('\n').map(|line| line.strip_suffix('\r').unwrap_or(line));
-    lines.flat_map(move |line| line.split(move |character| ends_lines && character == '\r'))
+    (1..).zip(text.lines()).map(|(line, text)| words(line, text))
 }
 
 /// A place in a file.
@@ -35,14 +25,6 @@ pub struct At {
     pub line: usize,
     /// From 1, in characters.
     pub column: usize,
-}
-
-impl At {
-    /// The place behind this text.
-    pub fn behind(text: &str) -> At {
-        let text = format!("{text}.");
-        At { line: split(&text).count(), column: split(&text).last().map_or(1, |last| last.chars().count()) }
-    }
 }
 
 /// A key or a value.

@@ -181,7 +181,7 @@ pub(crate) fn value(form: Form, bytes: &[u8]) -> String {
         }
         Form::Bytes => format!("\"{}\"", bytes.escape_ascii()),
         Form::Zero if bytes.iter().all(|byte| *byte == 0) => "0".into(),
-        Form::Zero => format!("{} (not zero)", hex(bytes)),
+        Form::Zero => format!("{} (not zero)", hex::encode(bytes)),
         // Its fields are printed one by one.
         Form::Nested(_) => String::new(),
     }
@@ -216,10 +216,6 @@ fn set(bytes: &[u8]) -> String {
         bit = end + 1;
     }
     format!("{{{}}}", runs.join(", "))
-}
-
-pub(crate) fn hex(bytes: &[u8]) -> String {
-    bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 #[cfg(test)]

@@ -91,7 +91,7 @@ fn give(path: &Path, FileOwner { user, group }: FileOwner) -> io::Result<()> {
 
 /// The first user in `/etc/passwd` for whom this holds.
 fn account(is_meant: impl Fn(&str, FileOwner) -> bool) -> Option<FileOwner> {
-    fs::read_to_string("/etc/passwd").ok()?.lines().find_map(|line| {
+    wire::syntax::text::read("/etc/passwd".as_ref()).ok()?.lines().find_map(|line| {
         let [name, _, user, group, ..] = line.split(':').collect::<Vec<_>>()[..] else { return None };
         let owner = FileOwner { user: user.parse().ok()?, group: group.parse().ok()? };
         is_meant(name, owner).then_some(owner)

@@ -47,15 +47,25 @@ fn a_file_that_may_not_be_read_is_refused() {
 }
 
 #[test]
-fn a_file_that_is_not_utf_8_is_refused_at_the_byte() {
-    let file = scratch(b"\xef\xbb\xbf# \xc3\xa9\nttl 1\n# \xc3\xa9 \xe9 caf\n");
+fn only_a_comment_may_hold_undecodable_bytes() {
+    let file = scratch(&[b"# caf\xe9\n", FOUR.as_bytes()].concat());
+    assert_eq!(Conf::load(file.path()).expect("good").agreed(), conf("").agreed());
+    let file = scratch(&[b"# \xe9\ndata caf\xe9\n", FOUR.as_bytes()].concat());
     let expected =
-        format!("{}:3:5: byte 0xe9 is not UTF-8; save the file as UTF-8 text", file.path().display());
+        format!("{}:2:6: caf\u{fffd} is not UTF-8; save the file as UTF-8 text", file.path().display());
     assert_eq!(load_says(file.path()), expected);
-    let file = scratch(b"\xff\xfec\0l\0");
-    let expected =
-        format!("{}:1:1: the file is UTF-16, not UTF-8; save it as UTF-8 text", file.path().display());
-    assert_eq!(load_says(file.path()), expected);
+}
+
+#[test]
+fn a_file_in_utf_16_is_read_and_takes_new_members() {
+    let text = "\u{feff}clients unicast # café\r\nlearners unicast\r\nproposers unicast 1=a:1\r\n\
+                acceptors unicast 1=a:2\r\n";
+    let file = scratch(&Vec::from_iter(text.encode_utf16().flat_map(u16::to_le_bytes)));
+    assert!(!Conf::load(file.path()).expect("good").save_nodes().expect("it is readable"));
+    let grown = Conf::parse(&text.replace("1=a:2", "1=a:2 2=b:2"), &file.path().to_string_lossy());
+    assert!(grown.expect("good").save_nodes().expect("it is writable"));
+    assert_eq!(Conf::load(file.path()).expect("good").acceptor_ids, [1, 2]);
+    assert!(fs::read_to_string(file.path()).expect("it is UTF-8").starts_with("clients unicast # café\n"));
 }
 
 #[test]

@@ -85,7 +85,6 @@ fn lines_end_with_lf_or_cr_or_both() {
         }
         assert!(parse(end, "mtu 1").unwrap_err().to_string().starts_with("f:6:5"));
     }
-    assert_eq!(parse("\n", "# was\rmtu 1400\n").unwrap().mtu, 1500, "a stray CR ends no comment");
 }
 
 #[test]

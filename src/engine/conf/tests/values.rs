@@ -131,15 +131,22 @@ fn numbers_out_of_their_bounds_are_refused() {
 
 #[test]
 fn a_duration_without_a_unit_is_refused() {
-    refused("heartbeat 2", "11: 2 has no unit; write us, ms, s or m after the number, as in `heartbeat 2s`");
-    refused("suspect 2.5", "9: 2.5 has no unit; write us, ms, s or m after the number, as in `suspect 5s`");
+    refused(
+        "heartbeat 2",
+        "11: 2 has no unit; write us, ms, s, m, h or d after the number, as in `heartbeat 2s`",
+    );
+    refused(
+        "suspect 2.5",
+        "9: 2.5 has no unit; write us, ms, s, m, h or d after the number, as in `suspect 5s`",
+    );
 }
 
 #[test]
 fn what_is_no_duration_is_refused() {
-    for text in ["s", "2d", "2S", "-2s", ".s", "1,5s", "1.2.3s", "1e+s", "soon", "2s2s"] {
-        let expected =
-            format!("11: {text} is not a duration; write a number and us, ms, s or m, as in `heartbeat 2s`");
+    for text in ["s", "2y", "2S", "-2s", ".s", "1,000ms", "1,5s", "1.2.3s", "1e+s", "soon", "2s2s"] {
+        let expected = format!(
+            "11: {text} is not a duration; write a number and us, ms, s, m, h or d, as in `heartbeat 2s`"
+        );
         refused(&format!("heartbeat {text}"), &expected);
     }
     refused(
@@ -150,7 +157,7 @@ fn what_is_no_duration_is_refused() {
 
 #[test]
 fn durations_out_of_their_bounds_are_refused() {
-    for text in ["0s", "999us", "0.999999ms", "601s", "99999999999999999999999m"] {
+    for text in ["0s", "999us", "0.999999ms", "601s", "2d"] {
         let expected =
             format!("11: {text} is out of range; write a duration from 1ms to 10m, as in `heartbeat 2s`");
         refused(&format!("heartbeat {text}"), &expected);
@@ -170,7 +177,7 @@ fn sizes_that_are_none_or_out_of_bounds_are_refused() {
     }
     let todo = "write a duration from 10ms to 60m, or `off`, as in `status 1s`";
     refused("status 9ms", &format!("8: 9ms is out of range; {todo}"));
-    let todo = "write a number and us, ms, s or m, or `off`, as in `status 1s`";
+    let todo = "write a number and us, ms, s, m, h or d, or `off`, as in `status 1s`";
     refused("status never", &format!("8: never is not a duration; {todo}"));
     let todo = "write a size from 0 to 65536MiB, in bytes or with the suffix k, M, KiB, MiB or GiB, as in `reserve 1024MiB`";
     refused("reserve 65537MiB", &format!("9: 65537MiB is out of range; {todo}"));
@@ -213,5 +220,8 @@ fn a_suspicion_no_longer_than_the_heartbeat_is_refused() {
 
 #[test]
 fn a_time_that_was_not_understood_is_not_compared() {
-    refused("suspect 1\n", "9: 1 has no unit; write us, ms, s or m after the number, as in `suspect 5s`");
+    refused(
+        "suspect 1\n",
+        "9: 1 has no unit; write us, ms, s, m, h or d after the number, as in `suspect 5s`",
+    );
 }

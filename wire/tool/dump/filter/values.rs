@@ -59,14 +59,12 @@ pub fn client(text: &str) -> Result<u16, String> {
     digits.parse().map_err(|_| "a client is an id of 0 to 65535, as in C1 or 1".into())
 }
 
-/// Seconds, or what the unit says, in ns; exact, so that a time that was printed is that time.
+/// Seconds, or what the unit says, in ns. It may be negative.
 pub fn time(text: &str) -> Result<i128, String> {
-    let nanos = wire::syntax::duration::Span::parse(text)?.nanos;
-    if nanos.abs() < 10_i128.pow(31) {
-        Ok(nanos)
-    } else {
-        Err("this time is longer than any clock runs".into())
-    }
+    let (sign, length) = text.strip_prefix('-').map_or((1, text), |length| (-1, length));
+    let length = wire::syntax::duration::parse_seconds(length)
+        .ok_or("a time is a number of seconds, or one with a unit, as in 1.5 or 1500ms")?;
+    Ok(sign * length.as_nanos() as i128)
 }
 
 #[cfg(test)]
@@ -113,8 +111,8 @@ mod tests {
         assert_eq!(time(".5s"), Ok(500_000_000));
         assert_eq!(time("-0.000002"), Ok(-2_000));
         assert_eq!(time("2min"), Ok(120_000_000_000));
-        assert_eq!(time("999999999999999999h").map(|ns| ns > 0), Ok(true));
-        for nonsense in ["", ".", "s", "1.2.3", "1 s", "1d", "--1", "1.5µs", "9999999999999999999h"] {
+        assert_eq!(time("2592000.000001"), time("30d 1us"));
+        for nonsense in ["", ".", "s", "1.2.3", "1y", "--1", "1,5", "9999999999999999999h"] {
             assert!(time(nonsense).is_err(), "{nonsense}");
         }
     }

@@ -1,7 +1,7 @@
 //! Writes JSON straight to text, field by field.
 //!
 //! `serde_json::Value` would sort the fields by name, and people also read these objects: the time
-//! comes first. All text is ASCII, so that no packet can send control characters to a terminal.
+//! comes first.
 
 use std::fmt::{self, Display, Write};
 use wire::Ballot;
@@ -75,12 +75,7 @@ impl<'a> Object<'a> {
         self.number("bytes", bytes.len() as u64);
         match std::str::from_utf8(bytes) {
             Ok(text) => self.text("text", text),
-            Err(_) => {
-                self.name("hex");
-                self.to.push('"');
-                bytes.iter().for_each(|byte| push(self.to, format_args!("{byte:02x}")));
-                self.to.push('"');
-            }
+            Err(_) => self.quoted("hex", hex::encode(bytes)),
         }
     }
 
@@ -139,36 +134,6 @@ fn push_ballot(to: &mut String, ballot: Ballot) {
     object.end();
 }
 
-/// Writes a string as in RFC 8259 §7. Everything but printable ASCII is escaped.
 pub fn push_text(to: &mut String, text: &str) {
-    to.push('"');
-    for character in text.chars() {
-        match character {
-            '"' => to.push_str("\\\""),
-            '\\' => to.push_str("\\\\"),
-            '\n' => to.push_str("\\n"),
-            ' '..='~' => to.push(character),
-            _ => {
-                for unit in character.encode_utf16(&mut [0; 2]) {
-                    push(to, format_args!("\\u{unit:04x}"));
-                }
-            }
-        }
-    }
-    to.push('"');
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn any_text_comes_back_from_ascii() {
-        for text in ["", "a \"b\" \\ c\n", "\0\u{1b}[31m\u{7f}", "ü € 𝄞"] {
-            let mut json = String::new();
-            push_text(&mut json, text);
-            assert!(json.bytes().all(|byte| (b' '..=b'~').contains(&byte)), "{json}");
-            assert_eq!(serde_json::from_str::<String>(&json).expect("JSON"), text);
-        }
-    }
+    to.push_str(&serde_json::to_string(text).expect("every string has a JSON form"));
 }
