@@ -161,10 +161,11 @@ def test_a_release_that_does_not_wait_for_the_upgrade_is_noticed_during_its_depl
 def test_two_replicas_that_differ_in_a_new_attribute_refuse_the_upgrade(cluster):
     cluster.deploy(build((1, 1)), [2, 3])
     hasty = build((1, 2), [[add("attributes", "puts = 0"), add("put", "self.puts += 1")]])
-    for id in 2, 3:  # Each counts from its own start.
+    for id, older in (2, 3), (3, 2):  # Each counts from its own start.
         cluster.running[id][1].show.using(timeout=LONG)()
         queue = cluster.start(id, hasty)
-        queue.put.using(timeout=LONG)(90 + id, hasty.Owner("ada"), hasty.Lane.SLOW)
+        release, callee = cluster.running[older]
+        callee.put.using(timeout=LONG)(90 + id, release.Owner("ada"), release.Lane.SLOW)
     until(lambda: queue.replica.status().agreement is paxos.Agreement.DISPUTED)
     with pytest.raises(paxos.Unsupported, match="`puts`"):
         queue.replica.upgrade(2, LONG)
@@ -188,8 +189,10 @@ def test_a_replica_refuses_the_upgrade_if_only_its_peer_has_changed_a_new_field(
 def test_a_dispute_about_an_old_attribute_does_not_hold_the_upgrade_back(cluster):
     faulty = [add("put", "self.spare = hash(self)")]
     old, new = build((1, 1), [faulty]), build((1, 2), [faulty, SAFE["new attribute"], SAFE["new field"]])
-    for queue in [cluster.start(id, old) for id in (2, 3)]:
-        queue.put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
+    older, younger = [cluster.start(id, old) for id in (2, 3)]
+    younger.replica.wait_ready(LONG)
+    older.put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
+    until(lambda: younger.replica.status().agreement is paxos.Agreement.DISPUTED)
     for id in 2, 3:
         queue = cluster.start(id, new)
     until(lambda: queue.replica.status().agreement is paxos.Agreement.DISPUTED)

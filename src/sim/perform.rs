@@ -300,6 +300,7 @@ impl World {
             }
             Expectation::Moved { within } => self.until(now + within, |world| world.migration.is_none())?,
             Expectation::ReplicasAnswer { within } => self.await_answers(now + within)?,
+            Expectation::OneStateAnswers { within } => self.await_one_state(now + within)?,
             Expectation::ReplicasRest { within } => self.await_rest(now + within)?,
             Expectation::Ended(who) => self.ended().iter().any(|ended| who.is(ended.who)),
         };

@@ -98,6 +98,8 @@
 //! state machines have version 2   (and all below, from their next start on)           replica 1 upgrades
 //! state machines change without a version                    (from their next start on)
 //! state machines behave as before                            new fields change before the upgrade
+//! replica 2 drifts by 3         (at the next value, as on a host with a wrong setting; equal amounts give equal states)
+//! the next value repairs all states                          expect one state answers within 9s   (and no other from then on)
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
@@ -285,6 +287,10 @@ pub enum Evolve {
     BehaviourChanges,
     BehaviourReturns,
     FieldsChangeEarly,
+    /// The next value changes the state of the replica with this id by this amount, and those of the others not.
+    Drift(u16, u64),
+    /// The next value overwrites what has drifted.
+    Repair,
     /// These replicas try to switch their service to their highest version.
     Upgrade(Who),
 }
@@ -427,6 +433,10 @@ pub enum Expectation {
     },
     /// Each replica that runs answers a new read, and a learner that stores its position catches up.
     ReplicasAnswer {
+        within: Nanos,
+    },
+    /// Some replica answers a new read. From then on only the state answers that the rule for disputes chooses.
+    OneStateAnswers {
         within: Nanos,
     },
     /// They say that they are ready, all timers have fired, and nothing more is written.

@@ -5,6 +5,7 @@ mod backup;
 mod carry;
 mod crowds;
 mod deploys;
+mod disputes;
 mod environment;
 mod evolution;
 mod habits;

@@ -80,7 +80,7 @@ fn a_disputed_canary_does_not_spoil_its_rollback() {
     meets("saved early", |_| {
         format!(
             "{THREE}; services are typed; 2 replicas; {CALLS}; pass 5s; {CHANGE}; crash replica 2; \
-             revive replica 2; {READY}; pass 3s; {CALLS}; pass 6s; crash replica 2; \
+             revive replica 2; {READY}; pass 3s; replicas get 10 calls; pass 6s; crash replica 2; \
              {ROLLBACK}; revive replica 2; {READY}"
         )
     });

@@ -13,6 +13,7 @@ mod copies;
 mod crowds;
 mod deploys;
 mod disk_faults;
+mod disputes;
 mod elections;
 mod fast_links;
 mod flow;

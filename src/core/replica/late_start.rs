@@ -77,9 +77,9 @@ impl Replica {
         // order.
         let is_recorded = learner.sessions().saved.of(name).next().is_some();
         match needs.awaits_begin {
-            true if is_recorded && self.may_answer() => Some(ShapeNeed::Begin),
+            true if is_recorded && self.has_safe_state() => Some(ShapeNeed::Begin),
             true => Some(ShapeNeed::Undecided),
-            false => (!is_recorded && !self.may_answer()).then_some(ShapeNeed::Undecided),
+            false => (!is_recorded && !self.has_safe_state()).then_some(ShapeNeed::Undecided),
         }
     }
 }

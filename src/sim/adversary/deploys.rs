@@ -45,7 +45,7 @@ impl Adversary {
         }
     }
 
-    fn let_service_rest(&mut self, world: &World) {
+    pub(super) fn let_service_rest(&mut self, world: &World) {
         self.settle(world);
         // The storm may have left an upgrade that a replica submits only after it has listened to its peers.
         self.wait_out(5_000);
@@ -53,7 +53,7 @@ impl Adversary {
         self.call_and_rest();
     }
 
-    fn call_and_rest(&mut self) {
+    pub(super) fn call_and_rest(&mut self) {
         self.say("replicas get 3 calls");
         self.say("expect replicas answer within 60s");
         self.say(REST);

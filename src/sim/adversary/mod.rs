@@ -13,6 +13,7 @@ mod archive;
 mod cluster;
 mod copies;
 mod deploys;
+mod disputes;
 mod drills;
 mod evolution;
 mod examination;
@@ -92,6 +93,7 @@ enum Episode {
     Replacement,
     /// Code that behaves differently is deployed without a version.
     CarelessDeploy(deploys::Deploy),
+    Dispute,
     /// A last power cut, after which the service comes back and rests.
     LastPowerCut,
 }
@@ -201,7 +203,11 @@ impl Adversary {
             if cluster.changes_members && chance.percent(50) {
                 episodes.push(Episode::Split);
             }
-            episodes.extend([Episode::LastPowerCut, Episode::CarelessDeploy(deploys::Deploy::Begin)]);
+            episodes.extend([
+                Episode::LastPowerCut,
+                Episode::Dispute,
+                Episode::CarelessDeploy(deploys::Deploy::Begin),
+            ]);
             match chance.below(8) {
                 0 => episodes.extend([after, Episode::Disaster]),
                 1 => episodes.extend(
@@ -331,6 +337,7 @@ impl Adversary {
                 Episode::Migration => self.cluster_moves(world),
                 Episode::Replacement => self.snapshot_is_lost(world),
                 Episode::CarelessDeploy(step) => self.deploy_without_version(step, world),
+                Episode::Dispute => self.let_replicas_differ(world),
                 Episode::LastPowerCut => self.close_service(world),
             }
         }

@@ -24,6 +24,7 @@ const TURN_GAP_MAX: Nanos = 150 * MS;
 pub(super) struct DeployRecord {
     /// It runs the changed code.
     is_changed: bool,
+    pub started: Nanos,
     was_ready: bool,
     /// The number of its commands and the time at its last turn.
     turn: (usize, Nanos),
@@ -47,7 +48,8 @@ impl World {
     pub(super) fn deploy_record(&self, id: u16, loaded: &Image) -> DeployRecord {
         let is_spared = |until| self.service.disks[&id].has_failed && loaded.state.count < until;
         let is_changed = self.service.evolution.former_until.is_some_and(|until| !is_spared(until));
-        DeployRecord { is_changed, idle_since: self.now, kept: loaded.rewritten, ..DeployRecord::default() }
+        let (started, kept) = (self.now, loaded.rewritten);
+        DeployRecord { is_changed, started, idle_since: started, kept, ..DeployRecord::default() }
     }
 
     /// Whether all replicas run, and have the changed code.
@@ -59,6 +61,7 @@ impl World {
     /// From now on all code behaves alike again, also that which runs.
     pub(super) fn end_changed_behaviour(&mut self) {
         self.service.evolution.former_until = None;
+        self.service.evolution.disputes.end_drifts();
         for replica in self.processes.iter_mut().flatten().filter_map(|process| process.replica.as_mut()) {
             replica.deploy.is_changed = false;
         }

@@ -5,6 +5,7 @@
 //! timers fire in the end.
 
 use super::World;
+use super::disputes::Disputes;
 use crate::check::Checked;
 use crate::failure::Failure;
 use crate::script::Evolve;
@@ -45,6 +46,7 @@ pub(crate) struct Evolution {
     pub has_digests: bool,
     /// A replica without a digest has crashed during a deploy, so changed code may have applied former commands.
     pub may_rewrite: bool,
+    pub disputes: Disputes,
     pub arrival: Arrival,
     pub may_step: bool,
     /// How far all wall clocks are ahead.
@@ -66,6 +68,7 @@ impl Default for Evolution {
             is_typed: false,
             has_digests: true,
             may_rewrite: false,
+            disputes: Disputes::default(),
             arrival: Arrival::Punctual,
             may_step: false,
             stepped_at: None,
@@ -121,6 +124,11 @@ impl World {
             Evolve::BehaviourChanges => evolution.former_until = Some(self.service.model.len()),
             Evolve::BehaviourReturns => self.end_changed_behaviour(),
             Evolve::FieldsChangeEarly => evolution.changes_fields_early = true,
+            Evolve::Drift(id, amount) => {
+                evolution.may_rewrite = true;
+                evolution.disputes.plan_drift(self.service.model.len() + 1, id, amount);
+            }
+            Evolve::Repair => evolution.disputes.plan_repair(self.service.model.len() + 1),
             Evolve::Upgrade(who) => {
                 for start in self.replica_hosts(who) {
                     let replica = self.replica_mut(start).expect("it hosts one");

@@ -21,7 +21,7 @@ use wire::Role;
 
 /// The id of the learner that stores its position beside the replicas.
 pub(super) const CONSUMER: u16 = 50;
-const LEARNERS: Who = Who { role: Role::Learner, id: None };
+pub(super) const LEARNERS: Who = Who { role: Role::Learner, id: None };
 
 pub(crate) struct Service {
     /// The learners and clients with ids up to this one belong to replicas.

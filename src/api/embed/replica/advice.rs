@@ -20,8 +20,9 @@ pub fn log_changes(id: u16, before: Status, now: Status) {
     if now.agreement == Agreement::Disputed && before.agreement != now.agreement {
         log::warn!(
             target: "paxos",
-            "the state of replica {id} differs from that of a peer. The state machine is not deterministic, or a \
-             new release behaves differently before its upgrade; `paxos status` says what to do"
+            "the state of replica {id} differs from that of a peer, so only the replica that has run the longest \
+             answers. The state machine is not deterministic, or a new release behaves differently before its \
+             upgrade; `paxos status` says what to do"
         );
     }
     if now.clock_offset != before.clock_offset {

@@ -1,0 +1,104 @@
+//! Who answers when the states differ, and no majority tells which one is right.
+//!
+//! The replica that has run the longest answers, together with those that agree with it. The others *yield*.
+//! Age is only a guess, and no replica ends because of a guess (invariant 33). So a replica that yields keeps
+//! applying and reporting, and a majority that forms later still decides.
+
+use super::{Digests, PeerDigests};
+use crate::protocol::Nanos;
+use crate::replica::rollout::LISTENING_TIME;
+use wire::Agreement;
+
+impl Digests {
+    /// Keeps all peers alive while this replica is cut off, because their silence then says nothing. Otherwise it
+    /// would answer from its own state when it returns.
+    pub fn excuse_silence(&mut self, now: Nanos) {
+        if self.agreement == Agreement::Disputed {
+            self.now = now;
+            self.peers.values_mut().for_each(|peer| peer.heard = now);
+            self.decide_whether_to_yield();
+        }
+    }
+
+    /// The newest digest decides that a majority shares, or that can be compared with the oldest replica's.
+    /// [`Digests::agreement`] would not do, because it is `Agreed` whenever an equal peer happens to report first.
+    pub(super) fn decide_whether_to_yield(&mut self) {
+        let yields = self.oldest_peer().map(|oldest| {
+            let verdict = self.own.iter().find_map(|&(after, own)| {
+                let votes = self.peers.values().filter_map(|peer| peer.after(after)).chain([own]);
+                match self.is_majority(votes, own) {
+                    true => Some(false),
+                    false => oldest.after(after).map(|digest| digest != own),
+                }
+            });
+            verdict.unwrap_or(self.yields || self.agreement == Agreement::Disputed)
+        });
+        self.yields = yields.unwrap_or(false);
+    }
+
+    /// The running replica that has run the longest, unless that is this one.
+    fn oldest_peer(&self) -> Option<&PeerDigests> {
+        let running = self.peers.values().filter(|peer| self.now.saturating_sub(peer.heard) < LISTENING_TIME);
+        running.filter(|peer| peer.older_start.is_some()).min_by_key(|peer| peer.older_start)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::field;
+    use super::*;
+    use crate::protocol::learner::PeerReplica;
+    use crate::protocol::safety::value_list::Position;
+    use wire::StateDigest;
+
+    /// The id of the replica under test. Peers with lower ids are older.
+    const ME: u16 = 3;
+
+    fn at(instance: u64) -> Position {
+        Position { log_id: 7, instance, index: 0 }
+    }
+
+    fn hear(digests: &mut Digests, now: Nanos, (id, instance, digest): (u16, u64, u64)) {
+        let peer = PeerReplica { id, older_start: (id < ME).then_some(id.into()) };
+        let digest = StateDigest { after: field(at(instance)), digest: digest.into() };
+        digests.hears_digests(now, peer, [digest].into_iter());
+    }
+
+    /// A replica with the digest 1 after instance 9, which has heard these ids, instances and digests.
+    fn beside(peers: &[(u16, u64, u64)]) -> Digests {
+        let mut digests = Digests::default();
+        peers.iter().for_each(|peer| hear(&mut digests, 0, *peer));
+        digests.taken(at(9), Some(1));
+        digests
+    }
+
+    #[test]
+    fn only_the_state_of_the_oldest_replica_or_of_a_majority_answers() {
+        assert!(!beside(&[(4, 9, 2), (5, 9, 3)]).yields, "it is the oldest");
+        assert!(beside(&[(2, 9, 2), (4, 9, 3)]).yields, "another one is");
+        assert!(!beside(&[(1, 9, 1), (2, 9, 2), (4, 9, 2)]).yields, "it agrees with the oldest");
+        assert!(beside(&[(1, 9, 2), (2, 9, 1), (4, 9, 2)]).yields, "it agrees with the second");
+        assert!(!beside(&[(1, 9, 2), (4, 9, 1)]).yields, "a majority is against the oldest");
+        assert!(beside(&[(1, 8, 2), (4, 9, 3)]).yields, "the state of the oldest is unknown");
+        assert!(!beside(&[(1, 8, 2)]).yields, "nothing is known to differ");
+    }
+
+    #[test]
+    fn a_replica_keeps_yielding_when_an_equal_peer_reports_first() {
+        let mut digests = beside(&[(1, 9, 2), (2, 9, 2), (4, 9, 1), (5, 9, 3)]);
+        digests.taken(at(10), Some(7));
+        hear(&mut digests, 0, (4, 10, 7));
+        assert_eq!((digests.agreement, digests.yields), (Agreement::Agreed, true));
+    }
+
+    #[test]
+    fn the_next_replica_takes_over_from_a_silent_one_unless_it_is_cut_off_itself() {
+        let mut digests = beside(&[(1, 9, 2), (4, 9, 3)]);
+        digests.turn(LISTENING_TIME - 1, Some(at(9)));
+        assert!(digests.yields);
+        digests.turn(LISTENING_TIME, Some(at(9)));
+        assert!(!digests.yields);
+        digests.excuse_silence(2 * LISTENING_TIME);
+        assert!(digests.yields);
+    }
+}
