@@ -1,6 +1,7 @@
 //! What a process writes to stderr. A datagram socket shows where each write ends.
 
 use crate::cluster::{Cluster, Proc, until};
+use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
 use std::process::{Command, Stdio};
@@ -29,6 +30,20 @@ fn each_message_is_one_write() {
     let writes = writes_of_a_lonely_learner(&[]);
     assert!(writes.iter().all(|write| write.len() > 1 && write.ends_with('\n')), "{writes:?}");
     assert!(writes[0].contains("Z INFO  [L1] "), "{writes:?}");
+}
+
+#[test]
+fn a_client_whose_stderr_nobody_reads_submits_its_values_and_exits() {
+    let cluster = Cluster::new();
+    let _servers = cluster.servers();
+    let (_unread, stderr) = UnixDatagram::pair().unwrap();
+    stderr.set_nonblocking(true).unwrap();
+    while stderr.send(b"an earlier message").is_ok() {}
+    stderr.set_nonblocking(false).unwrap();
+    let mut client = Command::new(env!("CARGO_BIN_EXE_tested-paxos"));
+    client.args(["client", "1"]).arg(cluster.conf()).stderr(OwnedFd::from(stderr));
+    let mut client = client.stdin(File::open(cluster.write("values", "one\n")).unwrap()).spawn().unwrap();
+    assert!(until(|| client.try_wait().unwrap().ok_or("the client hangs".into())).success());
 }
 
 #[test]

@@ -182,7 +182,7 @@ fn execute(cli: &CommandLine) -> ExitCode {
     // The learner of `paxos member` is no concern of the operator.
     let is_quiet = matches!(cli.command, PaxosCommand::Member(_));
     cli.log.install(if is_quiet { LevelFilter::Warn } else { LevelFilter::Info });
-    run(cli).unwrap_or_else(CommandError::report)
+    paxos_roles::conclude(run(cli))
 }
 
 fn needs_linux(command: &str) -> String {

@@ -72,7 +72,12 @@ pub fn main() -> ExitCode {
         error.exit()
     });
     cli.log.install(LevelFilter::Info);
-    cli.command.run().unwrap_or_else(CommandError::report)
+    conclude(cli.command.run())
+}
+
+/// Lets the log catch up, prints the error if there is one, and returns the exit status.
+pub fn conclude(result: Result<ExitCode, CommandError>) -> ExitCode {
+    result.inspect(|_| log::logger().flush()).unwrap_or_else(CommandError::report)
 }
 
 impl RoleCommand {
