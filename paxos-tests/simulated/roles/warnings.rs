@@ -1,6 +1,6 @@
 //! A warning means that somebody should look. So routine work causes none.
 
-use crate::run;
+use crate::{run, run_seed};
 
 const NETWORKS: [&str; 2] = ["", "there is no multicast; the cluster has a name;"];
 const QUICK: &str = "within what is claimed; suspicion after 400ms; leaders propose 16 instances ahead;";
@@ -21,6 +21,17 @@ fn acceptors_may_start_a_few_seconds_after_their_proposer() {
         "3 acceptors without 2 3; 1 proposer; pass 3s; start acceptor 2; start acceptor 3; \
          expect one leader within 5s",
     );
+}
+
+#[test]
+fn a_late_founder_causes_no_rival_log() {
+    for seed in 1..=8 {
+        let world = run_seed(
+            seed,
+            "3 durable acceptors; crash acceptor 3; pass 7s; revive acceptor 3; expect acceptors whole within 9s; pass 3s",
+        );
+        assert_eq!(world.checker().log_count(), 1);
+    }
 }
 
 #[test]

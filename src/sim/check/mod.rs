@@ -165,6 +165,11 @@ impl Checker {
         self.suspended
     }
 
+    /// How many logs were founded.
+    pub fn log_count(&self) -> usize {
+        self.logs.iter().filter(|log| log.id != 0).count()
+    }
+
     /// Values that came out of all logs.
     pub fn lines(&self) -> u64 {
         self.logs.iter().filter(|log| !log.is_abandoned).map(|log| log.delivery.lines()).sum()
