@@ -1,6 +1,6 @@
 //! Logs that are trimmed below a checkpoint, and processes that begin with one.
 
-use crate::{run, sweep};
+use crate::{run, run_seed, seeds_from, sweep};
 use paxos_core::protocol::Stop;
 
 /// Short, so that little work makes many checkpoints.
@@ -16,6 +16,27 @@ fn whoever_starts_late_begins_with_a_checkpoint() {
     ));
     // 2,000 instances were decided, and nobody was sent more than the last of them.
     assert!(world.frontier() >= 2000 && world.sent(wire::Kind::Repair) < 500);
+}
+
+/// Leaders die at other moments in each run, so some checkpoints come late, twice, or never. Some runs trim the log.
+#[test]
+fn a_learner_resumes_in_a_long_log_without_reading_what_came_before() {
+    for seed in seeds_from(1, 12) {
+        let keep = if seed % 2 == 0 { 800 } else { 100_000 };
+        let before = format!(
+            "checkpoints every 32 instances; acceptors keep {keep} KiB; suspicion after 400ms; 3 durable acceptors; \
+             2 proposers; learners resume; 1 learner; client 1 submits 1200 values of 700 bytes at 1000/s; \
+             wait {}ms; crash proposer 1; wait {}ms; crash learner 1; expect clients done within 30s; \
+             client 2 submits 200 values of 700 bytes at 1000/s; expect clients done within 9s; wait 2s",
+            900 + seed * 7 % 64,
+            1 + seed * 53 % 600
+        );
+        let repairs = |script: &str| run_seed(seed, script).sent(wire::Kind::Repair);
+        let resumed =
+            repairs(&format!("{before}; start learner 1; pass 3s; expect nobody stranded within 1s"));
+        let fetched = resumed - repairs(&before);
+        assert!((200..800).contains(&fetched), "with seed {seed} it fetches {fetched} of 1,400 instances");
+    }
 }
 
 /// Proposer 2 holds the first instances, and goes on from a checkpoint. What lies between is trimmed.
