@@ -7,12 +7,14 @@ test_ordinary.py compares today's results with those records.
 # ruff: noqa: UP007, UP045 - Python 3.9 evaluates the annotations.
 
 import collections
+import contextlib
 import dataclasses
 import enum
 import json
 import logging
 import re
 import shutil
+import socket
 import tempfile
 import uuid
 from collections.abc import Callable, Mapping, Sequence
@@ -22,12 +24,11 @@ from decimal import Decimal
 from fractions import Fraction
 from pathlib import PurePosixPath
 from typing import Annotated, Any, Literal, NamedTuple, Optional, Union
-from unittest import mock
 
 import paxos
 import pydantic
 from machines import LONG, configure
-from paxos.remote import Remote
+from paxos.remote import OutcomeUnknown, Remote
 from paxos.testing import Fixture
 from ports import draw_ports
 from pydantic import AfterValidator, BaseModel, BeforeValidator, Field
@@ -348,9 +349,11 @@ def _default_of_none(post: bytes) -> object:
 
 
 def _request_key() -> object:
-    with mock.patch.object(Remote, "_call") as call:
-        Remote("http://127.0.0.1:1").command("count", key="é")
-    return call.call_args.args[2]["Idempotency-Key"].encode("latin-1")
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        with contextlib.suppress(OutcomeUnknown):
+            Remote(f"http://127.0.0.1:{silent.getsockname()[1]}", timeout=0.05).command("count", key="é")
+        with silent.accept()[0] as connection:
+            return connection.recv(1000).partition(b"Idempotency-Key: ")[2].partition(b"\r")[0]
 
 
 def _replay(make: Callable[[Any], Any], first: object, second: object) -> object:
