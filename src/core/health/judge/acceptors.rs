@@ -199,7 +199,8 @@ impl ClusterJudge<'_> {
                 self.findings.problem(
                     "disk-full",
                     format!("{name} has no space left and takes no more values"),
-                    "free space on its disk, or give it more memory; it then continues by itself",
+                    "free space or inodes on its disk, or give it more memory or open files; it then \
+                     continues by itself",
                 );
                 self.findings.suggest([Remedy::FreeSpace(Role::Acceptor, process.sender.id)]);
             }
