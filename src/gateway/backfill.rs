@@ -38,7 +38,7 @@ fn fill(feed: &Feed, end: Position, node: Option<&SharedNode>) -> Result<(), Err
             fetched => fetched?,
         }
         let Some(room) = lock(&feed.recent).room_before(from) else { break };
-        // A step may have to skim the whole log, so the next one aims at twice the remaining room.
+        // Each step skims the log from a checkpoint on, so the next one aims at twice the remaining room.
         let instance_size = ((RECENT - room) as u64 / (end.instance - from.instance).max(1)).max(1);
         (until, span) = (from, FIRST_SPAN.max(2 * room as u64 / instance_size));
     }
