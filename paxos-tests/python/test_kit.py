@@ -1,6 +1,7 @@
 """paxos.testing passes a correct service, and finds mistakes."""
 
 import collections
+import datetime
 import itertools
 
 import paxos
@@ -100,6 +101,16 @@ def test_a_loop_over_a_set_is_found():
     for machine, what in [(lambda: Team(list), "the attribute `members`"), (Local, "the reply")]:
         with pytest.raises(Counterexample, match=f"choose.*{what} differs between processes"):
             simulate(machine, choose, seeds=ONE)
+
+
+def test_a_date_in_the_time_zone_of_the_host_is_found():
+    class Diary(paxos.Service):
+        @paxos.command
+        def choose(self, names: list[str]) -> datetime.date:
+            return datetime.date.fromtimestamp(len(names))
+
+    with pytest.raises(Counterexample, match="the reply differs between processes.*time zone"):
+        simulate(Diary, choose, seeds=ONE)
 
 
 def test_a_query_that_changes_the_state_is_found():

@@ -5,7 +5,8 @@
 
 Three replicas go through crashes, partitions, trimming, state transfers and jumps of the clock, without
 sockets or threads. Replicas, replays and restored snapshots must agree on every reply and state. A Service
-must also do the same in processes with other hash seeds, and its queries must change nothing.
+must also do the same in processes with other hash seeds and time zones, and its queries must change
+nothing.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Replays commands in processes with other hash seeds, which shows a loop over a set.
+"""Replays commands in processes with other hash seeds and time zones, which shows what depends on them.
 
 Only the test kit uses this. It pickles the program's own service, for its own child processes.
 """
@@ -6,6 +6,7 @@ Only the test kit uses this. It pickles the program's own service, for its own c
 from __future__ import annotations
 
 import contextlib
+import functools
 import importlib
 import importlib.util
 import json
@@ -24,6 +25,8 @@ from .._adapter import ServiceAdapter
 
 HASH_SEEDS = (1, 2, 3, 4)
 """Two strings have the same order in all these processes once in eight times."""
+TIME_ZONES = ("UTC0", "EAST-13", "WEST+12", "UTC0")
+"""One for each process. The two in the middle never have the same date."""
 IS_CHILD = "PAXOS_IS_REPLAY"
 
 
@@ -44,7 +47,7 @@ def find_difference(machine: Callable[[], Any], runs: list[list[Event]]) -> tupl
     main, factory = _pack(machine)
     with tempfile.TemporaryDirectory() as directory:
         Path(directory, "job").write_bytes(pickle.dumps((main, factory, runs)))
-        first, *others = (_run_child(directory, seed) for seed in HASH_SEEDS)
+        first, *others = map(functools.partial(_run_child, directory), HASH_SEEDS, TIME_ZONES)
     for index, events in enumerate(runs):
         for at, seen in enumerate(first[index]):
             for other in others:
@@ -53,7 +56,8 @@ def find_difference(machine: Callable[[], Any], runs: list[list[Event]]) -> tupl
                     what = argument.bytes.decode(errors="replace") if "apply" in method else f"{method}()"
                     return index, (
                         f"after `{what}`, {min(name for name, _ in differences)} differs between processes. "
-                        "A loop over a set does that, unless it uses sorted(), and so does hash()"
+                        "A loop over a set does that, unless it uses sorted(). So do hash() and the host's "
+                        "time zone, as in datetime.fromtimestamp() without `tz`"
                     )
     return None
 
@@ -86,9 +90,9 @@ class _Clone(NamedTuple):
         return service
 
 
-def _run_child(directory: str, seed: int) -> Any:
+def _run_child(directory: str, seed: int, zone: str) -> Any:
     path = os.pathsep.join(map(str, sys.path))
-    environment = {**os.environ, "PYTHONHASHSEED": str(seed), "PYTHONPATH": path, IS_CHILD: "1"}
+    environment = {**os.environ, "PYTHONHASHSEED": str(seed), "TZ": zone, "PYTHONPATH": path, IS_CHILD: "1"}
     command = [sys.executable, "-c", f"import {__name__} as replay; replay.main({directory!r})"]
     child = subprocess.run(command, env=environment, input=b"", capture_output=True, check=False)
     if not (result := Path(directory, str(seed))).exists():
