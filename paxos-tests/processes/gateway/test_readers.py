@@ -4,6 +4,7 @@ import shutil
 import signal
 import unittest
 from itertools import islice
+from pathlib import Path
 
 from gateways import LONG, Cluster, is_ready, remote, request, until
 
@@ -20,6 +21,11 @@ def post(port, *values):
 
 def resume(port, line, checksum):
     return request(port, f"/v1/values?after={line['position']}&limit=1", headers={"Paxos-Checksum": checksum})
+
+
+def traffic():
+    """The bytes that loopback has carried in this network namespace."""
+    return int(Path("/proc/net/dev").read_text().split(" lo:")[1].split()[0])
 
 
 class Present(unittest.TestCase):
@@ -60,7 +66,9 @@ class LongLog(unittest.TestCase):
     def test_a_retry_and_a_reader_find_their_values_anywhere_in_the_log(self):
         self.fill("keep 1GiB", rounds=5)
         for post, positions in self.posts:
+            before = traffic()
             self.assertEqual(self.retry(*post).json(), {"positions": positions, "duplicates": len(positions)})
+            self.assertLess(traffic() - before, 60e6, "the log has 135 MB, and 24 MB lie between checkpoints")
         for _, (first, second) in self.posts[1::3]:
             self.assertEqual(
                 request(self.port, f"/v1/values?after={first}&limit=1").json()["position"], second
