@@ -98,6 +98,17 @@ fn without_replicas_a_learner_may_be_away_for_longer_than_keep_lasts() {
     assert_eq!([100, 20_000].map(is_lost_with), [true, false]);
 }
 
+/// A first replica may have to replay all that the acceptors kept without one. The second client submits three
+/// times what they keep for a process that lags.
+#[test]
+fn clients_wait_for_a_replica_only_beyond_what_is_kept_without_replicas() {
+    run("suspicion after 400ms; checkpoints every 16 instances; acceptors keep 50 KiB; \
+         acceptors keep 3000 KiB without replicas; 3 durable acceptors; 1 proposer; 1 learner; \
+         client 1 submits 9 values; expect all delivered within 5s; pass 2s; learner 1 saves; pass 1s; \
+         crash learner 1; client 2 submits 500 values of 1200 bytes at 1000/s; expect clients done within 5s; \
+         client 3 submits 3000 values of 1200 bytes at 2000/s; expect clients wait within 5s");
+}
+
 /// The leader that should send the pieces is dead, so the next one must ask the acceptors.
 #[test]
 fn a_proposer_that_reads_a_checkpoint_when_the_leader_dies_leads() {

@@ -121,7 +121,7 @@ body! {
         pub kept_ms: U64,
         /// Acceptor: what it keeps, bytes.
         pub kept_bytes: U64,
-        /// Acceptor: `keep` of its configuration, bytes; the highest number for `all`.
+        /// Acceptor: the size beyond which it trims its log, bytes; the highest number for `all`.
         pub keep: U64,
         /// Acceptor: what its disk, or the memory of its host, has left for more, bytes.
         pub free: U64,
