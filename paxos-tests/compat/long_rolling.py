@@ -7,6 +7,7 @@ that such a wait outlasts the test, and must deliver values while each server is
 import itertools
 import json
 import re
+import shutil
 import signal
 import subprocess
 import threading
@@ -187,13 +188,26 @@ class Rolling(unittest.TestCase):
     def test_a_typed_service_in_python(self):
         self.roll_service("python")
 
-    def roll_service(self, language):
+    def test_typed_services_with_a_log_of_level_3(self):
+        for language in LANGUAGES:
+            with self.subTest(language):
+                self.roll_service(language, f"0.4.0/typed-{language}")
+
+    def roll_service(self, language, fixture=None):
         """The builds take each other's commands, snapshots and request keys, and their digests agree."""
-        with Cluster() as cluster:
-            cluster.init(PREVIOUS, 3)
+        with Cluster(fixture=fixture) as cluster:
+            if fixture:
+                for other_service in "data-1/replica", "data-3/replica":
+                    shutil.rmtree(cluster.path / other_service)
+            else:
+                cluster.init(PREVIOUS, 3)
             services = {one: TypedService(cluster, PREVIOUS, one, language, "upgraded") for one in (1, 2, 3)}
-            services[1].begin_history()
-            services[2].end_history()
+            if fixture:
+                for service in services.values():
+                    service.settled_state()
+            else:
+                services[1].begin_history()
+                services[2].end_history()
             loads = Load(cluster, PREVIOUS, 11), Load(cluster, CURRENT, 12)
             for sample, (build, number) in enumerate(itertools.product(BUILDS, services), start=10):
                 request = f"put {sample} key-{sample}"

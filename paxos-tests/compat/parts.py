@@ -11,6 +11,7 @@ SAMPLE = {
     name_for("test_fixtures.Fixtures.test_every_value_keeps_its_place_and_the_order_continues", OLDEST),
     name_for("test_fixtures.Fixtures.test_killed_acceptors_that_hold_different_parts_lose_nothing", OLDEST),
     name_for("test_fixtures.Fixtures.test_wire_says_the_same_of_old_traces", OLDEST),
+    name_for("test_levels.Levels.test_a_log_rises_while_an_acceptor_is_down_and_that_one_follows", "0.4.0"),
     *(
         name_for(test, NEWEST)
         for test in (

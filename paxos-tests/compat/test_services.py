@@ -34,6 +34,8 @@ class Services(unittest.TestCase):
                     expected = states[service.kind]
                     # Replicas of two releases compare their digests, unless one of them gives none.
                     state, digest = service.settled_state(), expected.pop("digest")
+                    if (version, language) == ("0.4.0", "rust"):
+                        digest = None  # Its log had no shape. The first one changes the scheme of the digest.
                     self.assertIn(state.pop("digest") if digest else None, (digest, None))
                     self.assertEqual({name: state[name] for name in expected}, expected)
                     service.check_history()
