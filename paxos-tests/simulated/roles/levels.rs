@@ -30,6 +30,17 @@ fn a_new_log_takes_its_level_with_its_first_client() {
 }
 
 #[test]
+fn the_upgrade_of_a_service_makes_an_empty_log_begin() {
+    for kind in ["", "services are typed; "] {
+        let world = run(&format!(
+            "state machines have version 2; 3 durable acceptors; 1 proposer; {kind}1 replicas; \
+             expect replicas answer within 20s; replica 1 upgrades; pass 20s"
+        ));
+        assert!(world.tally().contains_key("upgrade done"), "{kind}{:?}", world.tally());
+    }
+}
+
+#[test]
 fn a_stored_log_rises_unasked_while_an_acceptor_is_down() {
     for level in 1..=5 {
         run(&format!(
