@@ -136,10 +136,9 @@ class Docs(unittest.TestCase):
         )
         self.assertEqual(tested.replace("//! # use paxos_broadcast as paxos;\n", ""), copy)
 
-    def test_the_language_guides_show_their_examples_as_they_are(self):
-        for language, example in [("python", "counter.py"), ("c", "counter.c")]:
-            code = (ROOT / "docs/examples" / example).read_text()
-            self.assertIn(f"```{language}\n{code}```", (ROOT / f"docs/program/{language}.md").read_text())
+    def test_the_python_guide_shows_its_example_as_it_is(self):
+        code = (ROOT / "docs/examples/counter.py").read_text()
+        self.assertIn(f"```python\n{code}```", (ROOT / "docs/program/python.md").read_text())
 
     def test_the_tutorial_quotes_the_examples_that_it_runs(self):
         page = (ROOT / "docs/start/tutorial.md").read_text()

@@ -1,4 +1,4 @@
-/* Total-order broadcast. See docs/program/c.md. Made by cbindgen.
+/* Total-order broadcast. See docs/program/bytes.md. Made by cbindgen.
 
    Functions return PAXOS_OK or the number of an error, unless they say otherwise. A negative timeout
    never ends. Pointers may be null only where that is said. In a forked child, inherited handles fail

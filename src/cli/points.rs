@@ -1,4 +1,30 @@
 //! Positions, times and ages as people write them.
+//!
+//! | a time | means |
+//! |---|---|
+//! | `14:03`, `2:03 pm`, `yesterday 14:03:20` | local time, today or yesterday |
+//! | `2026-03-01 14:03:20.5` | local time on that day |
+//! | `2026-03-01 14:03 UTC`, `14:03 +01:00`, `14:03 Europe/Paris`, `2026-03-01T14:03:20+01:00` | the time in that zone |
+//! | `Sun Mar  1 14:03:20 UTC 2026` | the output of `date` in English, or of `date -R` |
+//! | `10 minutes ago`, `1d 2h ago` | so long before now |
+//!
+//! Ambiguous times are refused: a day without a time, `03/04/2026`, the abbreviation of a zone other than
+//! the local one, and a local time that a change of the clocks has repeated or skipped. The commands print
+//! times in UTC.
+//!
+//! A value's time is the millisecond in which the archiver saw it, by the clock of the archiver's host. So
+//! a restore to a time has no value that was decided later by that clock. It lacks those that were still on
+//! their way to the archiver. The archiver asks the leader every second whether it is up to date. A time is
+//! refused if the last such confirmation was more than five seconds old, as during an outage. If the
+//! archiver's clock was set back, use a position.
+//!
+//! Values from before the first full backup of a span have no time, so the span's times begin with that
+//! backup. An idle cluster adds no files, so a span ends with its last value. Leave `--until` out to
+//! restore everything.
+//!
+//! A single backup can go back as far as its states, or to the first value if its log is not trimmed. Its
+//! only times are the stamps that replicas put on calls for timers and request ids. They tell when a call
+//! was submitted, in cluster time.
 
 use jiff::Zoned;
 use jiff::civil::{DateTime, Time};

@@ -1,6 +1,13 @@
 //! The gateway's own learner. It fills the recent values, and tells each submitter its positions.
 //!
 //! It never waits for a reader. In the gateway of a node it is a role of that node.
+//!
+//! A starting gateway is ready once it has caught up with the order, and requests wait until then. The
+//! gateway of a node reads that node's own log. A separate one fetches up to 16,384 instances first, and
+//! then the newest values in the background.
+//!
+//! A gateway that falls behind by over a million values and 2 s skips to the end of the log. Its readers
+//! get the skipped values from the log.
 
 mod end_requests;
 

@@ -1,6 +1,10 @@
 //! The durations and outcomes of posts, commands and queries, as Prometheus text.
 //!
 //! Streams of values and events are left out, because they last as long as their readers wish.
+//!
+//! A rejection counts as `refused`. The names are those of a Python service's methods, or of the variants
+//! of a Rust enum without serde's `tag` or `untagged`. All other calls share the name `(unknown)`, so no
+//! caller can add a series. Calls within the service's process are not counted.
 
 use axum::http::{Method, StatusCode, Uri};
 use std::fmt::{self, Write};

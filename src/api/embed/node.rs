@@ -163,6 +163,9 @@ impl Node {
     /// calls, but can take a whole core, and can slow volatile calls down. Try 300 µs. Zero turns it off, which is
     /// the default. The setting is never stored.
     ///
+    /// The node spins only while its packets come less than 2 ms apart. It pauses for a second when other
+    /// programs keep its processor busy.
+    ///
     /// # Errors
     /// [`Error::Configuration`] when the time is longer than 1 ms. The earlier time stays in use.
     pub fn set_spin(&self, time: Duration) -> Result<(), Error> {

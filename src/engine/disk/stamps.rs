@@ -8,6 +8,21 @@
 //! ```
 //!
 //! A file that cannot be read counts as missing.
+//!
+//! A marker that ends with `.volume` shows whether the right volume is mounted. The node writes that marker
+//! only in `/etc/paxos`, or on another mount than the data. A node without a configuration file uses
+//! `/etc/paxos` if its data is in `/var/lib/paxos`, and otherwise the folder of its key.
+//!
+//! The marker identifies a file system by its id and by the birth time of its root. A new tmpfs or overlay
+//! counts as the same file system. So does a new XFS on the same device if only one of its directories is
+//! mounted, as in a container.
+//!
+//! | the next start finds | the node |
+//! |---|---|
+//! | the same directory, on any volume | It starts. So you can move the data of a stopped node. |
+//! | no data, on the same file system | It rejoins, or starts over if all nodes are empty. |
+//! | no data, on another file system | It rejoins, but begins no new log. |
+//! | an older or another directory | It keeps that log, and rejoins before it serves. If most nodes are in this state, mount the right volumes or recover. |
 
 use super::founded::make_folder;
 use crate::clock::random;

@@ -1,4 +1,12 @@
 //! `paxos backup --follow`: the sockets, files and clocks for an [`Archiver`].
+//!
+//! A full backup is due after `--full-every`, after a quarter of `--keep-size`, and when a restore of the
+//! end would not be complete. The segments pause while the archiver syncs a full backup, and while it
+//! refetches the kept log after a gap or damage.
+//!
+//! At its start the archiver reads all that a restore of the end needs. It also rereads all files at up to
+//! 2 MiB/s, with ten minutes between two rounds. It leaves a damaged file in place until that expires, so
+//! you can replace it from a copy.
 
 use super::archive::archive_error;
 use super::transfers::Transfers;
