@@ -172,6 +172,9 @@ impl Client {
     /// ever be. So a program that submits values from a file or a queue, and was killed, goes on behind
     /// that many of them, and each gets into the order once.
     ///
+    /// On a replica's client it also counts the values that start and fire timers, and those that record a
+    /// shape.
+    ///
     /// # Errors
     /// [`Error::TimedOut`] when the cluster does not answer within `patience`, and
     /// [`Error::Configuration`] after [`Client::open_auto`]. Otherwise the client has ended.

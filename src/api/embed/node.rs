@@ -33,6 +33,24 @@ use std::time::Duration;
 /// let reply = store.call(b"a command", std::time::Duration::from_secs(10))?;
 /// # Ok::<(), paxos::Error>(())
 /// ```
+///
+/// # In your process
+///
+/// These rules also hold for clients, learners and replicas without a node.
+///
+/// - **Callbacks** have the stack of `ulimit -s`, and at least 8 MiB. None runs after `close` has returned.
+/// - **Fork.** Inherited handles fail in a child. The child holds the parent's ports until it exits or
+///   execs.
+/// - **Signals.** Callbacks, wakers and log handlers run with the signal mask of the thread that opened the
+///   replica, node or client. Threads and processes that they start inherit it. At other times the
+///   library's threads block signals, except between callbacks that follow each other closely.
+/// - **Block signals before you open**, if you take them with `sigwait`, `ppoll` or a `signalfd`. Your
+///   callbacks then have them blocked too, so unblock them in each child process that you start there.
+/// - **A later block** in the opening thread is followed on Linux, within a quarter of a second, or a
+///   second if you block all signals. That needs `/proc`, and a running callback keeps its mask until it
+///   returns. While that thread waits in `sigsuspend`, or in `ppoll` with a mask, callbacks block every
+///   signal that has a handler. After `setuid` the library cannot see such a `ppoll`, and callbacks block
+///   all signals during a `sigwait`.
 pub struct Node {
     hub: ProcessBound<Arc<HubOwner>>,
     config: Config,

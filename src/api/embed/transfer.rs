@@ -13,6 +13,11 @@
 //! A record is its length and its bytes. In a cluster with a key the bytes are encrypted, and the random
 //! ones make each connection's keys unique. So whoever has no key can neither read a snapshot nor send
 //! one.
+//!
+//! A late replica asks each learner that it hears, and gives up after 20 s of pauses between its rounds. A
+//! peer may be silent for a minute while it takes its snapshot. Each timeout doubles that, up to 16
+//! minutes. A peer sends its early snapshot instead of a new one if that file is current and took long to
+//! capture. It does so only once, in case the file is damaged.
 
 use super::{Snapshot, lock, spawn};
 use paxos_core::replica::SILENCE_MAX;

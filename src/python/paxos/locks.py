@@ -75,6 +75,14 @@ class Lock:
 
     Waiters have no order, and wait for up to `seconds` if the holder dies. `on_lost` runs in another thread,
     or in the event loop if the lock was awaited.
+
+    A block may end in another thread. After a fork, only the process that has entered it ends it. Without a
+    block, a lock is renewed until release(). It runs out earlier only if nothing refers to it, and the
+    thread that acquired it has died of an exception, or the task that awaited it has ended. However short a
+    timeout is, the service gets one second to answer.
+
+    A cancelled task gives its lock back, also one that the service grants at that moment. It waits up to a
+    second for that, and the release then goes on in the background.
     """
 
     def __init__(

@@ -2,6 +2,15 @@
 
 The parsers of Python differ between its versions, so they must not decide what a command means. These
 patterns take ASCII only, because each version also knows other Unicode digits.
+
+- A date is `2027-01-04`, `20270104` or `2027-W01-1`.
+- A datetime is a date, perhaps with a separator and `09`, `09:00`, `09:00:00` or `09:00:00.123`, and
+  perhaps then `Z` or an offset such as `+05:30`. Colons are optional, and the door takes a space before the
+  offset. Digits beyond microseconds are dropped.
+- Bytes are Base64 with its padding, in either alphabet. Pydantic writes that with
+  `ser_json_bytes="base64"`.
+- A UUID has 32 hexadecimal digits, perhaps with hyphens, braces or `urn:uuid:`.
+- A Decimal is `-1.50` or `1.5e3`, with at most 8 digits in the exponent.
 """
 
 from __future__ import annotations
