@@ -7,6 +7,9 @@
 //!    release 0.1.0 may still write to the original, so the next start discards the copy. After it,
 //!    that release refuses the directory, and the next start continues with step 4.
 //! 4. Segments of the original beyond the copy's last are deleted, and the others are replaced.
+//!
+//! A damaged batch stays a damaged vote, which the other acceptors repair. A log with lost records is set
+//! aside, and the acceptor rejoins without memory.
 
 use super::files::{Files, Segments, sync_directory};
 use super::markers;
