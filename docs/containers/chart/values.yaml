@@ -4,7 +4,8 @@
 image: ""
 imagePullSecrets: []
 
-# From 3 to 9. The members of the cluster follow this number.
+# From 3 to 9. The members of the cluster follow this number. The claims of removed nodes stay until you delete them.
+# A node that returns to such a claim moves the old data into a folder /data/former-TIME, and starts empty.
 nodes: 3
 
 # Lines of the configuration: see docs/reference/configuration.md. `cluster` and `mtu` can never change,
@@ -45,7 +46,8 @@ node:
   volumes: []
 
 # A container that embeds a node, and runs in place of `paxos node`. It takes any field of a container, and needs `image`.
-# Its `ports` get the Service RELEASE-program.
+# Its `ports` get the Service RELEASE-program, which leads to the pods whose replicas answer. `kubectl exec` enters a
+# second container, which has `paxos`, and `kubectl logs POD -c node` shows the output of the program.
 program: {}
 
 gateway:
