@@ -112,8 +112,12 @@ fn a_new_exporter_and_the_status_know_a_stopped_service_until_it_is_released() {
     drop(orders);
     let exporter = exporter(&cluster);
     shows(&exporter, &["{service=\"orders\"} -1", "{service=\"stock\"} 0"]);
-    let report = cluster.run(&["status"], cluster.conf(), &[], Stdio::null()).fails().stdout;
-    assert!(String::from_utf8(report).unwrap().contains("no replica is responding for service `orders`,"));
+    // On a busy machine the servers' reports may be overdue, and `status` then finds that instead.
+    until(|| {
+        let report = cluster.run(&["status"], cluster.conf(), &[], Stdio::null()).fails().stdout;
+        let report = String::from_utf8(report).unwrap();
+        report.contains("no replica is responding for service `orders`,").then_some(()).ok_or(report)
+    });
     cluster.run(&["release"], cluster.conf(), &["--service", "orders", "--yes"], Stdio::null()).succeeds();
     until(|| {
         Some(scrape(&exporter)).filter(|page| !page.contains("orders")).ok_or("it is still listed".into())
