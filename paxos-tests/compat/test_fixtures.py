@@ -24,6 +24,8 @@ def differences(old, new, path=""):
         old, new = ({rule["rule"]: rule for rule in rules} for rules in (old, new))
     if path.endswith(".gaps[].expected") and isinstance(new, int):
         new = min(old, new)  # Earlier releases expected too few packets while their sender was ahead.
+    if path.endswith(".members[]"):  # The recorded outputs call the id `acceptor`.
+        old = {"id" if name == "acceptor" else name: value for name, value in old.items()}
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
             yield from differences(value, new.get(name, "(missing)"), f"{path}.{name}")
