@@ -89,8 +89,8 @@ fn what_was_accepted_in_the_highest_ballot_is_proposed_again_and_holes_become_no
         bench.hears(Role::Acceptor, acceptor, 0, &body, &batch(text));
     }
     let proposed = [
-        "P1 2a 1.P1 i0 decided<0: C1#0 5 B → acceptors",
-        "P1 2a 1.P1 i1 decided<0: no-op → acceptors",
+        "P1 2a 1.P1 i0 decided<0: C1#0 5 B (waiting) → acceptors",
+        "P1 2a 1.P1 i1 decided<0: no-op (waiting) → acceptors",
         "P1 2a 1.P1 i2 decided<0: C1#0 5 B → acceptors",
     ];
     assert_eq!(bench.says("2a"), proposed);
