@@ -18,6 +18,14 @@ ENDINGS = {
     "exit": f"client = paxos.Client(conf); {SUBMIT}",
     "drop": f"(lambda client: {SUBMIT})(paxos.Client(conf)); os._exit(0)",
     "exit in its block": f"with paxos.Client(conf) as client: {SUBMIT}; sys.exit()",
+    "worker": f"""
+        import multiprocessing, threading, time
+        def work():
+            global client
+            client = paxos.Client(conf)
+            threading.Thread(target=lambda: (time.sleep(0.1), {SUBMIT})).start()
+        multiprocessing.get_context("fork").Process(target=work).start()
+    """,
     "exit after a poll": f"""
         client = paxos.Client(conf)
         paxos._client.GRACE = LONG  # A busy machine may need more.
