@@ -10,14 +10,23 @@ use crate::replica::rollout::LISTENING_TIME;
 use wire::Agreement;
 
 impl Digests {
-    /// Keeps all peers alive while this replica is cut off, because their silence then says nothing. Otherwise it
-    /// would answer from its own state when it returns.
-    pub fn excuse_silence(&mut self, now: Nanos) {
-        if self.agreement == Agreement::Disputed {
-            self.now = now;
-            self.peers.values_mut().for_each(|peer| peer.heard = now);
-            self.decide_whether_to_yield();
+    /// A replica that was cut off in a dispute listens for the older ones before it answers again, because their
+    /// silence has meant nothing. The dispute still expires, so that a lone survivor offers its state.
+    pub fn watch_connection(&mut self, now: Nanos, hears_majority: bool) {
+        let has_rival = || {
+            self.agreement == Agreement::Disputed
+                && self.peers.values().any(|peer| peer.older_start.is_some())
+        };
+        if !hears_majority && (self.listens_until.is_some() || has_rival()) {
+            self.listens_until = Some(now + LISTENING_TIME);
         }
+        self.listens_until.take_if(|until| now >= *until);
+    }
+
+    /// Whether the replica yields, or does not know yet whether it must.
+    #[inline]
+    pub fn holds_answers(&self) -> bool {
+        self.yields | self.listens_until.is_some()
     }
 
     /// The newest digest decides that a majority shares, or that can be compared with the oldest replica's.
@@ -92,13 +101,25 @@ mod tests {
     }
 
     #[test]
-    fn the_next_replica_takes_over_from_a_silent_one_unless_it_is_cut_off_itself() {
+    fn the_next_replica_takes_over_from_a_silent_one() {
         let mut digests = beside(&[(1, 9, 2), (4, 9, 3)]);
         digests.turn(LISTENING_TIME - 1, Some(at(9)));
         assert!(digests.yields);
         digests.turn(LISTENING_TIME, Some(at(9)));
         assert!(!digests.yields);
-        digests.excuse_silence(2 * LISTENING_TIME);
-        assert!(digests.yields);
+    }
+
+    #[test]
+    fn a_replica_that_was_cut_off_listens_before_it_answers_although_the_dispute_has_expired() {
+        let (mut digests, back) = (beside(&[(1, 9, 2)]), 10 * LISTENING_TIME);
+        for now in [2 * LISTENING_TIME, back] {
+            digests.turn(now, Some(at(9)));
+            digests.watch_connection(now, false);
+        }
+        assert_eq!((digests.agreement, digests.yields), (Agreement::Unchecked, false));
+        for (now, holds_answers) in [(back + LISTENING_TIME - 1, true), (back + LISTENING_TIME, false)] {
+            digests.watch_connection(now, true);
+            assert_eq!(digests.holds_answers(), holds_answers);
+        }
     }
 }
