@@ -253,7 +253,8 @@ local MAGICS = { PX = 0, PS = 16, PE = 16 }
 local NAMED_MAX = 8
 
 -- Shows the packet in `packet`, a range with all of its bytes. Returns its line for the info column.
-local function show_packet(packet, tree, is_bundled)
+-- If the capture has cut the packet, `sent` is its whole length, and only the fixed fields are shown.
+local function show_packet(packet, tree, is_bundled, sent)
   local length = packet:len()
   local function refuse(reason)
     tree:add_proto_expert_info(malformed, "malformed: " .. reason)
@@ -269,8 +270,8 @@ local function show_packet(packet, tree, is_bundled)
   end
   local header = add_fields(tree, HEADER, packet(0, HEADER_LEN))
   local role, number = header["paxos.role"]:uint(), header["paxos.kind"]:uint()
-  if header["paxos.length"]:uint() ~= length then
-    return refuse(string.format("says %d bytes, has %d", header["paxos.length"]:uint(), length))
+  if header["paxos.length"]:uint() ~= (sent or length) then
+    return refuse(string.format("says %d bytes, has %d", header["paxos.length"]:uint(), sent or length))
   end
   local sender = (LETTERS[role] or "?") .. header["paxos.id"]:uint()
   tree:add(fields["paxos.sender"], packet(6, 4), sender)
@@ -293,6 +294,13 @@ local function show_packet(packet, tree, is_bundled)
     if set then words = " (" .. word .. ")" .. words end
   end
   local magic = packet(0, 2):string()
+  if sent then
+    if magic == "PE" then return line .. ", encrypted" end
+    if length < HEADER_LEN + kind.size then return line end
+    local _, says = add_fields(tree, kind.fields, packet(HEADER_LEN, kind.size), header)
+    tree:append_text(summary(kind, says) .. words)
+    return line .. summary(kind, says) .. words
+  end
   if MAGICS[magic] > 0 then
     -- Nothing here has the key, so nothing is checked.
     local body_end = length - MAGICS[magic]
@@ -353,7 +361,11 @@ function paxos.dissector(datagram, info, root)
     end
     if at + length > there then
       local text = string.format("truncated by the capture: %d of %d bytes", there - at, length)
-      root:add(paxos, datagram(at), "Paxos"):add_proto_expert_info(truncated, text)
+      local tree = root:add(paxos, datagram(at), "Paxos")
+      tree:add_proto_expert_info(truncated, text)
+      if at + HEADER_LEN <= there and MAGICS[datagram(at, 2):string()] then
+        text = show_packet(datagram(at), tree, false, length) .. ", " .. text
+      end
       lines[#lines + 1] = text
       break
     end
@@ -389,15 +401,15 @@ paxos:register_heuristic("udp", dissect_if_ours)
 local ports = DissectorTable.get("udp.port")
 ports:add_for_decode_as(paxos)
 
--- Wireshark asks the protocol that owns a port before any heuristic, and the system may give one of our sockets
--- such a port. So this dissector looks first at the ephemeral ports, and passes other datagrams on to the owner.
+-- Wireshark asks the protocol that owns a port before any heuristic, and one of our sockets may have such a
+-- port: AFS owns 7000. So this dissector looks first at all unprivileged ports, and passes other datagrams on to the owner.
 local owners = {}
-local ephemeral = Proto("paxos_port", "Multi-Paxos on the port of another protocol")
-function ephemeral.dissector(datagram, info, root)
+local intercept = Proto("paxos_port", "Multi-Paxos on the port of another protocol")
+function intercept.dissector(datagram, info, root)
   if dissect_if_ours(datagram, info, root) then return datagram:len() end
   return owners[info.match_uint]:call(datagram, info, root)
 end
-for port = 32768, 65535 do
+for port = 1024, 65535 do
   owners[port] = ports:get_dissector(port)
-  if owners[port] then ports:add(port, ephemeral) end
+  if owners[port] then ports:add(port, intercept) end
 end
