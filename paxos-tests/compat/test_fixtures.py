@@ -26,6 +26,11 @@ def differences(old, new, path=""):
         new = min(old, new)  # Earlier releases expected too few packets while their sender was ahead.
     if path.endswith(".members[]"):  # The recorded outputs call the id `acceptor`.
         old = {"id" if name == "acceptor" else name: value for name, value in old.items()}
+    # Earlier releases counted a client's question for its session as a submit, and ignored cut submits.
+    if path.endswith((".submit_to_2a_ns", ".submit_to_ack_ns")) and new != "(missing)":
+        return
+    if path.endswith(".packets[]") and old.get("kind") == "submit" and "repeats" in new:
+        old = {**old, "repeats": new["repeats"]}
     if isinstance(old, dict) and isinstance(new, dict):
         for name, value in old.items():
             yield from differences(value, new.get(name, "(missing)"), f"{path}.{name}")
@@ -95,6 +100,9 @@ class Fixtures(unittest.TestCase):
                     new = objects(cluster.run(CURRENT, line, status).stdout)
                     if version == "0.5.0":  # It left out the packets within a bundle.
                         new = [one for one in new if "bundled" not in one]
+                    if (version, line) == ("0.4.0", "wire stat --json node.pcapng"):
+                        # Its nodes traced some votes before their proposal, or after their decision.
+                        del old[0]["2a_to_first_2b_ns"], old[0]["2a_to_quorum_ns"]
                     self.assertEqual(list(differences(old, new))[:5], [])
             trace = "sealed-proposer.pcapng --key keys"
             self.assertIn(b"decided", cluster.run(CURRENT, f"wire story {trace} --instance 0").stdout)

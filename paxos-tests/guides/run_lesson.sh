@@ -9,6 +9,7 @@ here=$(dirname "$(readlink -f "$0")")
 . "$here/page.sh"
 usage='run_lesson.sh DIR, where DIR holds the role scripts'
 TIME_LIMIT=${TIME_LIMIT:-90}
+command -v iptables >/dev/null || skip "iptables is missing"
 begin "$@" 1
 
 export TMPDIR=$RESULTS/work shown=$RESULTS/logs/shown.log
@@ -17,10 +18,12 @@ mount -t tmpfs work "$TMPDIR"
 
 # shellcheck disable=SC2317,SC2329 # the shell that follows the page calls these
 {
-    # Leaves out times, routes, counts, rounds, which acceptors were first, and how a catch-up was split.
+    # Leaves out times, routes, counts, rounds, which acceptors were first, how a catch-up or an election was split,
+    # and what the test run has lost.
     steps() {
         sed -E 's/\\//g; s/^ *[0-9.]+  [^a-z]*(→ [^ ]+ +)?//; s/ \([0-9]+ retr.*//; s/^wire: [^;]*//; s/[0-9]+\.P/P/g
-            s/chosen by A. and A./chosen/; s/^(catch-up|learn|compare) .*/\1/' | sort -u
+            s/chosen by A. and A./chosen/; s/^(catch-up|learn|compare) .*/\1/; /^\.\*$/d
+            s/^(promise .*P3).*/\1/; s/^(accept) .*"c[12]-.*/\1/; s/^(lost) .*: accept .*/\1/' | sort -u
     }
 
     # shows COMMAND PATTERN
@@ -30,9 +33,10 @@ mount -t tmpfs work "$TMPDIR"
 }
 export -f steps shows
 
-# The client of the second scene must fail.
-page_commands start/watch.md | sed -E 's/timeout 8 client.*/& \&\& exit 1/' >"$RESULTS/commands"
-(($(grep -c '^shows .*--explain' "$RESULTS/commands") == 4)) || fail "the page lacks a scene that this script checks"
-echo 'grep -q "P2 leads" paxos.html' >>"$RESULTS/commands"
+# The clients of the second and the fourth scene must fail.
+page_commands start/watch.md | sed -E 's/timeout [38] client.*/& \&\& exit 1/' >"$RESULTS/commands"
+(($(grep -c '^shows .*--explain' "$RESULTS/commands") == 6)) || fail "the page lacks a scene that this script checks"
+echo 'grep -q "abandoned instance 3: &quot;fig" paxos.html' >>"$RESULTS/commands"
+unset PAXOS_TESTS_OUTSIDE # The test run of the last scene makes a namespace of its own.
 follow_commands "$(dirname "$suite")"
-say "the four scenes of the lesson print what the page shows"
+say "the six scenes of the lesson print what the page shows"

@@ -6,17 +6,21 @@
 use paxos_core::protocol::{Nanos, To};
 use std::io::{self, Write};
 use std::net::{Ipv4Addr, SocketAddr};
-use wire::Role;
 use wire::pcapng::{self, Direction, Passage};
+use wire::{ProcessId, Role};
 
 /// How much gathers before it is written, bytes.
 const FULL: usize = 64 << 10;
+
+/// Takes the time at which a process can read a packet, that process, and the packet.
+type ArrivalListener = Box<dyn FnMut(Nanos, ProcessId, &[u8])>;
 
 /// Where the packets go.
 pub struct Trace {
     text: Vec<u8>,
     to: Box<dyn Write>,
     failed: io::Result<()>,
+    pub(super) arrivals: Option<ArrivalListener>,
 }
 
 impl Trace {
@@ -26,7 +30,12 @@ impl Trace {
         // Not by the name of the program: this is no trace of one process.
         pcapng::section(&mut text, "simulated network");
         pcapng::interface(&mut text, "all", "what the simulated network carries", 0);
-        Trace { text, to: Box::new(to), failed: Ok(()) }
+        Trace { text, to: Box::new(to), failed: Ok(()), arrivals: None }
+    }
+
+    /// Also reports each packet that reaches a process. With these one can write the trace of that process.
+    pub fn with_arrivals(self, listener: impl FnMut(Nanos, ProcessId, &[u8]) + 'static) -> Trace {
+        Trace { arrivals: Some(Box::new(listener)), ..self }
     }
 
     pub(super) fn packet(&mut self, now: Nanos, from: SocketAddr, to: To, bytes: &[u8]) {

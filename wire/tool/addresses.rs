@@ -4,7 +4,7 @@ use crate::capture::CapturedDatagram;
 use crate::dump::SenderId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use wire::{Body, Packet, Role, flags, level};
+use wire::{Body, Kind, Packet, Role, flags, level};
 
 /// How many addresses of processes are kept. Each start of a process has one.
 const ADDRESSES_MAX: usize = 1024;
@@ -31,7 +31,10 @@ impl Addresses {
     /// Learns the address of the sender, and which group the destination is.
     pub fn learn(&mut self, datagram: &CapturedDatagram, packet: &Packet) {
         let (source, destination) = (datagram.source, datagram.destination);
-        if self.processes.len() < ADDRESSES_MAX || self.processes.contains_key(&source) {
+        // Relays send the packets of these kinds from their own addresses.
+        let may_be_relayed =
+            matches!(packet.kind.whole(), Kind::Phase2a | Kind::Watermark | Kind::Submit | Kind::Repair);
+        if !may_be_relayed && (self.processes.len() < ADDRESSES_MAX || self.processes.contains_key(&source)) {
             self.processes.insert(source, packet.sender.into());
         }
         if !destination.ip().is_multicast()

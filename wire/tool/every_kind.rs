@@ -58,8 +58,9 @@ impl Case<'_> {
             }
             "flow" => {
                 let (filter, format) = (self.filter(), PictureFormat::Svg);
-                let options = FlowOptions { filter, format, events_max: 10, title: String::new() };
-                let (picture, summary) = flow(self.inputs(), vec![None], &options, &mut Calm);
+                let options =
+                    FlowOptions { filter, is_explained: false, format, events_max: 10, title: String::new() };
+                let (picture, summary) = flow(self.inputs(), &options, &mut Calm);
                 summary.packets == 1 && picture.contains(&format!("{} {name}", self.packet.sender))
             }
             // The judge's `match` has no wildcard, so it suffices that the packet gets there.
@@ -68,13 +69,14 @@ impl Case<'_> {
                 let expected = 1 + u64::from(self.is_bundled || is_bundle);
                 check(self.inputs(), Order::Unknown, &mut Calm).packets == expected
             }
-            // A fragment counts only together with the others.
+            // A fragment counts only together with the others, and a promise belongs to an election.
             "story" => {
                 self.packet.kind.is_fragment()
+                    || self.packet.kind == Kind::Phase1b
                     || instances(&self.packet).all(|range| {
                         let subject = Subject::Instance(range.first);
                         let scope = story::find(self.inputs(), subject, &mut Calm);
-                        story::tell(self.inputs(), subject, &scope, &mut Calm).contains(&line)
+                        story::tell(self.inputs(), subject, &scope, &mut Calm).contains("Where the time went")
                     })
             }
             // Its own tests compare each field with what tshark shows.

@@ -1,31 +1,38 @@
 //! `wire dump --explain`: only the steps of Paxos, in the words of the literature.
 //!
 //! ```text
-//! sightings ─► interpreter: which step a packet is ─► lines: one for all that say the same ─► step: the words
-//!                  ├─ log: proposals, votes and decisions
-//!                  └─ values: the text of a batch
+//! sightings ─► interpreter: which steps a packet shows ─► events ─► lines: one for all that say the same
+//!                  ├─ log: proposals, votes and decisions      └─► `wire story`, `wire flow` and `wire stat`
+//!                  ├─ values: the text of a batch
+//!                  └─ traces: what did not arrive
 //! ```
 //!
 //! A line says only what the capture shows. So a decision needs the votes of a majority or a leader's
 //! watermark, and it names a value only if the capture has the proposal of that very ballot.
 
+mod event;
 mod interpreter;
 mod lines;
 mod log;
 mod recent;
 mod step;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
+mod traces;
 mod values;
 
+pub(crate) use event::{Event, Occurrence};
 pub(crate) use interpreter::Interpreter;
+pub(crate) use lines::Lines;
+pub(crate) use recent::RecentMap;
+pub(crate) use step::{ElectionVerb, Evidence, Instances, SentPacket, Step};
+pub(crate) use values::Contents;
 
 use crate::capture::{CaptureError, CaptureGaps, SkippedFrames};
 use crate::dump::{CaptureInput, DumpSummary, Filter, Host, Merge, Output, OutputHost};
 use crate::outline::Part;
 use crate::sighting::{Sighting, Sightings};
 use crate::text::cut_advice;
-use lines::Lines;
 use std::fmt;
 use std::io::{self, Write};
 use std::time::Instant;
@@ -41,6 +48,18 @@ pub struct ExplainOptions {
     pub lists_all: bool,
     /// The packets arrive as they are sent, so a line waits only a moment for those that repeat it.
     pub is_live: bool,
+}
+
+/// How much a view needs to know of each step.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Detail {
+    /// No text of values, and no losses.
+    Counts,
+    /// No text of values, but the loss of any packet.
+    Packets,
+    /// The first values of each batch, and the loss of steps.
+    Steps,
+    AllValues,
 }
 
 /// How much was explained.
@@ -68,16 +87,23 @@ pub fn explain<W: Write>(
     output: &Output<W>,
     host: &mut dyn Host,
 ) -> (ExplainSummary, io::Result<()>) {
+    let detail = if options.lists_all { Detail::AllValues } else { Detail::Steps };
+    let (mut interpreter, mut events) = (Interpreter::new(&inputs, &options.filter, detail), Vec::new());
     let (mut merge, mut sightings) = (Merge::new(inputs), Sightings::new(&options.filter));
     let mut summary =
         ExplainSummary { is_filtered: options.filter != Filter::default(), ..ExplainSummary::default() };
-    let interpreter = Interpreter::new(&options.filter, options.lists_all);
-    let mut printer =
-        Printer { interpreter, options, lines: 0, has_instances: false, host: OutputHost { host, output } };
+    let mut printer = Printer {
+        held: Lines::default(),
+        options,
+        lines: 0,
+        has_instances: false,
+        host: OutputHost { host, output },
+    };
     while let Some((file, datagram)) = merge.next(&mut printer) {
-        sightings.find(file, &datagram, |sighting| {
+        sightings.find(file, &datagram, &merge.ended, |sighting| {
             summary.count(&sighting, &mut printer.host);
-            printer.interpreter.see(&sighting);
+            interpreter.see(&sighting, &mut events);
+            events.drain(..).for_each(|event| printer.held.add(event));
         });
         merge.reuse(datagram);
         printer.print_due();
@@ -88,13 +114,13 @@ pub fn explain<W: Write>(
     printer.print(0);
     summary.lines = printer.lines;
     summary.lacks_instances = options.filter.instances.is_some() && !printer.has_instances;
-    (summary.undecided, summary.frames) = (printer.interpreter.undecided(), merge.skipped());
+    (summary.undecided, summary.frames) = (interpreter.undecided(), merge.skipped());
     (summary, output.finish())
 }
 
 /// Prints the lines that wait no longer. It is also the host, so that it can print while the inputs are silent.
 struct Printer<'a, W> {
-    interpreter: Interpreter<'a>,
+    held: Lines,
     options: &'a ExplainOptions,
     /// How many lines it has printed, and whether any of them was about instances.
     lines: u64,
@@ -104,13 +130,13 @@ struct Printer<'a, W> {
 
 impl<W: Write> Printer<'_, W> {
     fn print_due(&mut self) {
-        let is_due = self.options.is_live && self.interpreter.lines.settle(Instant::now());
+        let is_due = self.options.is_live && self.held.settle(Instant::now());
         self.print(if is_due { 0 } else { Lines::HELD_MAX });
     }
 
     /// Prints all but the last `kept` lines.
     fn print(&mut self, kept: usize) {
-        while let Some(line) = self.interpreter.lines.release(kept) {
+        while let Some(line) = self.held.release(kept) {
             self.lines += 1;
             self.has_instances |= line.names_instances();
             self.host.output.with(|text| line.print(text, self.options.colour));

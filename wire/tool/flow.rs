@@ -2,7 +2,7 @@
 //! arrow per packet.
 //!
 //! ```text
-//! sightings ─► gather: packets, once each ─► layout: columns and time ─► svg ─► html: a page around it
+//! sightings ─► gather: packets, once each, with their steps ─► layout: columns and time ─► svg ─► html: a page around it
 //! ```
 //!
 //! A capture does not show who received a packet, or when. The picture infers it from the role of
@@ -21,17 +21,16 @@ mod layout;
 mod svg;
 
 use crate::capture::SkippedFrames;
-use crate::dump::{CaptureInput, Filter, Host, SenderId};
-use crate::explain::Interpreter;
-use crate::sighting::{self, Sighting};
+use crate::dump::{CaptureInput, Filter, Host};
 use crate::text::TextBuffer;
-use gather::Gather;
 
 /// The options of `wire flow`.
 #[derive(Clone, Debug)]
 pub struct FlowOptions {
     /// Which packets are drawn.
     pub filter: Filter,
+    /// Draw only the steps that `wire dump --explain` prints, with few retries, and label them in its words.
+    pub is_explained: bool,
     /// The picture alone, or a page around it.
     pub format: PictureFormat,
     /// How many events are drawn at most.
@@ -64,41 +63,9 @@ pub struct FlowSummary {
     pub frames: SkippedFrames,
 }
 
-/// Draws the packets of the inputs that the filter accepts. `traces`: for each input, the process
-/// whose trace it is, if that is known.
-pub fn flow(
-    inputs: Vec<CaptureInput>,
-    traces: Vec<Option<SenderId>>,
-    options: &FlowOptions,
-    host: &mut dyn Host,
-) -> (String, FlowSummary) {
-    draw(inputs, traces, options, host, &mut |sighting| sighting.wanted)
-}
-
-/// Like [`flow`], but draws only the packets for which `wire dump --explain` has a line, and few retries.
-pub fn explained_flow(
-    inputs: Vec<CaptureInput>,
-    traces: Vec<Option<SenderId>>,
-    options: &FlowOptions,
-    host: &mut dyn Host,
-) -> (String, FlowSummary) {
-    let mut interpreter = Interpreter::new(&options.filter, false);
-    draw(inputs, traces, options, host, &mut |sighting| interpreter.select(sighting))
-}
-
-fn draw(
-    inputs: Vec<CaptureInput>,
-    traces: Vec<Option<SenderId>>,
-    options: &FlowOptions,
-    host: &mut dyn Host,
-    select: &mut dyn FnMut(&Sighting) -> bool,
-) -> (String, FlowSummary) {
-    let mut gather = Gather::new(traces, options.events_max);
-    let frames = sighting::each(inputs, &options.filter, host, |mut sighting| {
-        sighting.wanted = select(&sighting);
-        gather.see(&sighting);
-    });
-    let gathered = gather.finish();
+/// Draws the packets of the inputs that the filter accepts.
+pub fn flow(inputs: Vec<CaptureInput>, options: &FlowOptions, host: &mut dyn Host) -> (String, FlowSummary) {
+    let (gathered, frames) = gather::gather(inputs, options, host);
     let mut text = TextBuffer::default();
     match options.format {
         PictureFormat::Svg => svg::picture(&mut text, &gathered, &options.title, true),

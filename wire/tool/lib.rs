@@ -28,3 +28,4 @@ mod text;
 mod version5;
 mod votes;
 mod wholes;
+mod window;

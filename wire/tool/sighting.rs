@@ -11,6 +11,8 @@ use wire::Packet;
 pub struct Sighting<'a> {
     /// The index of the capture, in the order of the command line.
     pub file: usize,
+    /// The captures that have ended so far, in that order.
+    pub ended: &'a [usize],
     /// Nanoseconds since the first datagram. Negative if the clock of a capture was set back.
     pub time_ns: i128,
     pub datagram: &'a CapturedDatagram,
@@ -56,7 +58,13 @@ impl<'a> Sightings<'a> {
     }
 
     /// Calls `see` for every packet of a datagram.
-    pub fn find(&mut self, file: usize, datagram: &CapturedDatagram, mut see: impl FnMut(Sighting)) {
+    pub fn find(
+        &mut self,
+        file: usize,
+        datagram: &CapturedDatagram,
+        ended: &[usize],
+        mut see: impl FnMut(Sighting),
+    ) {
         let start = *self.start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
         let in_time = self.selection.filter.wants_time(time_ns);
@@ -73,7 +81,18 @@ impl<'a> Sightings<'a> {
             // A packet that nobody will look at must not take the comment.
             let comment = if wanted || outline.is_some() { comment.take() } else { None };
             let whole = whole.as_deref();
-            see(Sighting { file, time_ns, datagram, comment, wanted, outline, part, is_bundled, whole });
+            see(Sighting {
+                file,
+                ended,
+                time_ns,
+                datagram,
+                comment,
+                wanted,
+                outline,
+                part,
+                is_bundled,
+                whole,
+            });
         }
     }
 }
@@ -87,14 +106,16 @@ pub fn each(
     mut see: impl FnMut(Sighting),
 ) -> SkippedFrames {
     let (mut sightings, mut sealed) = (Sightings::new(filter), 0);
-    let skipped = Merge::new(inputs).each(host, |file, datagram| {
-        sightings.find(file, datagram, |sighting| {
+    let mut merge = Merge::new(inputs);
+    while let Some((file, datagram)) = merge.next(host) {
+        sightings.find(file, &datagram, &merge.ended, |sighting| {
             sealed += u64::from(sighting.wanted && sighting.part.lacks_key());
             if sighting.wanted || sighting.outline.is_some() {
                 see(sighting);
             }
         });
-    });
+        merge.reuse(datagram);
+    }
     if sealed > 0 {
         host.warn(&format!(
             "the result lacks the content of {sealed} of the packets, which are sealed; open them with \
@@ -102,5 +123,5 @@ pub fn each(
         ));
     }
     sightings.selection.report(host);
-    skipped
+    merge.skipped()
 }

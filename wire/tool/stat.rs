@@ -9,21 +9,20 @@ mod hops;
 mod json;
 mod text;
 mod timeline;
-mod window;
 
 pub use json::json;
 pub use text::text;
 
 use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, Filter, Host, SenderId};
-use crate::facts::{decided_until, led_ballot};
-use crate::outline::{Front, Part};
-use crate::requests::Requests;
+use crate::explain::{Detail, ElectionVerb, Event, Interpreter, Step};
+use crate::facts::decided_until;
+use crate::outline::Part;
 use crate::sighting::Sighting;
 use counts::PacketCounts;
 use hops::Hops;
 use timeline::Timeline;
-use wire::{Ballot, Kind, Packet};
+use wire::{Ballot, Kind};
 
 /// How many changes of leader are listed. Further ones are only counted.
 const LEADERS_MAX: usize = 100;
@@ -33,11 +32,11 @@ pub struct Stat {
     files: Vec<String>,
     counts: PacketCounts,
     hops: Hops,
-    requests: Requests,
+    /// How many votes make a majority.
+    quorum: usize,
     packets: Timeline,
     values: Timeline,
     leaders: Vec<Leads>,
-    leader: Ballot,
     leader_changes: u64,
     /// When the first and the last packet were seen, ns since the start of the captures.
     span_ns: Option<(i128, i128)>,
@@ -63,11 +62,10 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
         counts: PacketCounts::new(files.len()),
         files,
         hops: Hops::default(),
-        requests: Requests::default(),
+        quorum: 0,
         packets: Timeline::default(),
         values: Timeline::default(),
         leaders: Vec::new(),
-        leader: Ballot::ZERO,
         leader_changes: 0,
         span_ns: None,
         decided_until: 0,
@@ -75,18 +73,19 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
         cut_short: 0,
         frames: SkippedFrames::default(),
     };
-    stat.frames = crate::sighting::each(inputs, filter, host, |sighting| stat.see(&sighting));
+    let (mut interpreter, mut events) = (Interpreter::new(&inputs, filter, Detail::Counts), Vec::new());
+    stat.frames = crate::sighting::each(inputs, filter, host, |sighting| {
+        interpreter.see(&sighting, &mut events);
+        if sighting.wanted {
+            stat.see(&sighting, &events, &interpreter);
+        }
+    });
+    stat.quorum = interpreter.quorum();
     stat
 }
 
 impl Stat {
-    fn see(&mut self, sighting: &Sighting) {
-        let packet = if let Part::Packet(packet) = &sighting.part { Some(packet) } else { None };
-        let cause =
-            sighting.outline.and_then(|outline| self.requests.cause(sighting.datagram, &outline, packet));
-        if !sighting.wanted {
-            return;
-        }
+    fn see(&mut self, sighting: &Sighting, events: &[Event], interpreter: &Interpreter) {
         let time_ns = sighting.time_ns;
         let Some(outline) = &sighting.outline else {
             match sighting.part {
@@ -95,33 +94,32 @@ impl Stat {
             }
             return;
         };
+        let (values_before, mut is_repeat) = (self.hops.values, false);
+        for event in events {
+            is_repeat |= self.hops.follow(event, interpreter);
+            if let (Step::Election { verb: ElectionVerb::Leads, ballot, .. }, Some(process)) =
+                (&event.step, event.sender)
+            {
+                self.leader_changes += 1;
+                if self.leaders.len() < LEADERS_MAX {
+                    self.leaders.push(Leads { time_ns, process, ballot: *ballot });
+                }
+            }
+        }
         let Some(row) = self.counts.see(sighting, outline) else { return };
-        if cause.is_some_and(|request| request.is_comparison) {
+        row.repeats += u64::from(is_repeat);
+        if interpreter.is_comparison() {
             row.compared += 1;
             row.compared_bytes += u64::from(outline.header.length.get());
         }
         let (first, last) = self.span_ns.unwrap_or((time_ns, time_ns));
         self.span_ns = Some((first.min(time_ns), last.max(time_ns)));
         self.packets.add(time_ns, 1);
-        let values_before = self.hops.values;
-        let Some((outline, packet)) = sighting.message() else { return };
-        if let Some(packet) = &packet {
-            row.carry(packet);
-            row.repeats += u64::from(self.hops.follow(packet, time_ns));
-            self.lead(packet, time_ns);
-            self.decided_until = self.decided_until.max(decided_until(packet));
-        } else if let Front::Phase2a { ballot, instance, .. } = outline.front {
-            row.repeats += u64::from(self.hops.propose(instance, ballot, None, time_ns));
-        }
         self.values.add(time_ns, self.hops.values - values_before);
-    }
-
-    fn lead(&mut self, packet: &Packet, time_ns: i128) {
-        let Some(ballot) = led_ballot(packet).filter(|ballot| *ballot > self.leader) else { return };
-        self.leader = ballot;
-        self.leader_changes += 1;
-        if self.leaders.len() < LEADERS_MAX {
-            self.leaders.push(Leads { time_ns, process: packet.sender.into(), ballot });
+        if let Some((_, Some(packet))) = sighting.message() {
+            row.carry(&packet);
+            self.hops.measure(&packet, events);
+            self.decided_until = self.decided_until.max(decided_until(&packet));
         }
     }
 }

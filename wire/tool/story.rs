@@ -2,19 +2,21 @@
 //!
 //! It reads the captures twice. [`find`] collects the entries of the instance, or the instances
 //! that contain the value. A value can span several entries, and be decided more than once.
-//! [`tell`] prints each packet about them, then the times. Repetitions are only counted.
+//! [`tell`] prints their steps as `wire dump --explain` does, and then the times between them.
 
-mod steps;
 #[cfg(test)]
 mod tests;
+mod times;
 
-use crate::dump::{CaptureInput, Filter, Host};
+use crate::dump::{CaptureInput, Filter, Host, InstanceFilter};
+use crate::explain::{Detail, Event, Interpreter, Lines, Step};
 use crate::facts::EntryId;
 use crate::outline::{Front, Part};
-use crate::sighting;
+use crate::sighting::{self, Sighting};
+use crate::text::{TextBuffer, cut_advice};
 use std::collections::{BTreeMap, BTreeSet};
-use steps::Teller;
-use wire::{Body, Entry};
+use times::StepTimes;
+use wire::{Body, Entry, Kind, Range};
 
 /// How many entries a value can span: it has at most 1 MiB, and entries are larger than 256 bytes.
 const PIECES: u64 = 4096;
@@ -38,10 +40,6 @@ pub enum Subject {
 pub struct StoryScope {
     instances: BTreeSet<u64>,
     entries: BTreeSet<EntryId>,
-    /// The number of acceptors; 0 if no packet shows it.
-    acceptors: usize,
-    /// The number of packets that the captures cut.
-    cut: u64,
 }
 
 /// Reads the captures for the first time.
@@ -61,9 +59,8 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
             instances.extend(instance);
         }
     };
-    sighting::each(inputs, &Filter::default(), host, |sighting| {
+    let frames = sighting::each(inputs, &Filter::default(), host, |sighting| {
         let is_cut = matches!(sighting.part, Part::Cut((_, Some(_))));
-        found.cut += u64::from(is_cut);
         let Some((outline, packet)) = sighting.message() else { return };
         let Some(packet) = packet else {
             if is_cut && let Front::Submit { session, number } = outline.front {
@@ -72,9 +69,6 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
             return;
         };
         match packet.body {
-            Body::Phase1b(_, lives, _) | Body::Phase2b(_, lives, _) if found.acceptors == 0 => {
-                found.acceptors = lives.len();
-            }
             Body::Submit(body, bytes) => {
                 if let Some(entry) = body.entry(packet.sender.id, bytes) {
                     piece((entry.client, entry.incarnation, entry.number), Some(&entry), None);
@@ -93,6 +87,9 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
             _ => {}
         }
     });
+    if frames.truncated > 0 {
+        host.warn(&cut_advice());
+    }
     match subject {
         Subject::Instance(instance) => drop(found.instances.insert(instance)),
         Subject::Value { client, number } => {
@@ -116,8 +113,87 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
 
 /// Reads the captures for the second time, and returns the story.
 pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, host: &mut dyn Host) -> String {
-    let captures = inputs.len();
-    let mut teller = Teller::new(subject, found);
-    sighting::each(inputs, &Filter::default(), host, |sighting| teller.see(&sighting));
-    teller.finish(captures)
+    let ends = found.instances.first().zip(found.instances.last());
+    let instances = ends.map(|(&first, &last)| InstanceFilter { first, last });
+    let (filter, captures) = (Filter { instances, ..Filter::default() }, inputs.len());
+    let (mut interpreter, mut events) = (Interpreter::new(&inputs, &filter, Detail::Steps), Vec::new());
+    let (mut lines, mut times, mut text) = (Lines::default(), StepTimes::default(), TextBuffer::default());
+    let mut print = |lines: &mut Lines, kept| {
+        std::iter::from_fn(|| lines.release(kept)).for_each(|line| line.print(&mut text.0, false));
+    };
+    sighting::each(inputs, &filter, host, |mut sighting| {
+        sighting.wanted = found.wants(&sighting);
+        interpreter.see(&sighting, &mut events);
+        for event in events.drain(..).filter(|event| found.concerns(event)) {
+            times.note(&event, &interpreter, found);
+            lines.add(event);
+        }
+        print(&mut lines, Lines::HELD_MAX);
+    });
+    print(&mut lines, 0);
+    if !times.is_about_subject {
+        return match subject {
+            Subject::Instance(instance) => format!("nothing about instance {instance} is in the capture\n"),
+            Subject::Value { client, number } => {
+                format!("nothing about entry {number} of client {client} is in the capture\n")
+            }
+        };
+    }
+    writeln!(text);
+    found.write_places(&mut text, subject);
+    times.write(&mut text, subject, found);
+    if captures > 1 {
+        writeln!(
+            text,
+            "These times come from several captures, so they include any difference of their clocks."
+        );
+    }
+    text.0
+}
+
+impl StoryScope {
+    /// A filter for instances leaves out the packets that name none. The entry before one of the story's
+    /// shows where its first value begins.
+    fn wants(&self, sighting: &Sighting) -> bool {
+        sighting.outline.is_some_and(|outline| match outline.front {
+            Front::Submit { session, number } => {
+                let entry = |number| (outline.sender.id, session, number);
+                self.entries.range(entry(number)..=entry(number.saturating_add(1))).next().is_some()
+            }
+            _ => matches!(outline.kind, Kind::Ack | Kind::Report) || sighting.wanted,
+        })
+    }
+
+    /// Leaves out that earlier entry, and the instances between those of a value.
+    fn concerns(&self, event: &Event) -> bool {
+        let meets =
+            |range: Range| self.instances.range(range.first..).next().is_some_and(|one| *one < range.until);
+        let has_entry = |session, entries: Range| {
+            self.entries.contains(&(event.sender.map_or(0, |client| client.id), session, entries.first))
+        };
+        match event.step {
+            Step::Submit { session, entries, .. } => has_entry(session, entries),
+            Step::Lost { packet, .. } if packet.kind.whole() == Kind::Submit => {
+                self.entries.iter().any(|entry| packet.range.is_some_and(|lost| has_entry(entry.1, lost)))
+            }
+            _ => event.step.instances().is_none_or(meets),
+        }
+    }
+
+    /// Writes the instances and entries that contain a value.
+    fn write_places(&self, to: &mut TextBuffer, subject: Subject) {
+        let Subject::Value { client, number } = subject else { return };
+        let place = match (self.instances.first().zip(self.instances.last()), self.instances.len()) {
+            (None, _) => "in no instance that the capture shows".into(),
+            (Some((first, _)), 1) => format!("in instance {first}"),
+            (Some((first, last)), count) => format!("in {count} instances, from {first} to {last}"),
+        };
+        writeln!(to, "Client {client}, entry {number}: {place}");
+        let starts: BTreeSet<u64> = self.entries.iter().map(|(_, start, _)| *start).collect();
+        if starts.len() > 1 {
+            writeln!(to, "Client {client} was started {} times: each start numbers anew", starts.len());
+        } else if self.entries.len() > 1 {
+            writeln!(to, "Its last value goes on: it takes {} entries", self.entries.len());
+        }
+    }
 }

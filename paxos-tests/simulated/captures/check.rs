@@ -3,6 +3,8 @@
 
 #[cfg(not(planted))]
 mod explain;
+#[cfg(not(planted))]
+mod steps;
 mod traces;
 
 #[cfg(not(planted))]
@@ -50,10 +52,10 @@ fn a_run_that_keeps_the_invariants_gives_no_alarm_whole_or_poorly_captured() {
     assert!(runs > 0);
 }
 
-/// The story of the simulator, `wire dump` and `wire story` have one printer.
+/// The story of the simulator and `wire dump` have one printer.
 #[cfg(not(planted))]
 #[test]
-fn a_packet_reads_the_same_in_the_simulators_story_in_a_dump_and_in_a_story_of_the_trace() {
+fn a_packet_reads_the_same_in_the_simulators_story_and_in_a_dump() {
     let script = "3 acceptors; 2 proposers; 1 learner; lose 10%; client 1 submits 50 values; \
                   expect all delivered within 10s";
     let script = Script::parse(script).expect("well formed");
@@ -74,15 +76,6 @@ fn a_packet_reads_the_same_in_the_simulators_story_in_a_dump_and_in_a_story_of_t
     assert_eq!(told.len(), dumped.len());
     for (told, line) in told.iter().zip(&dumped) {
         assert!(line.ends_with(told.as_str()), "the simulator tells {told}, wire dump {line}");
-    }
-    let story = traces::told(&bytes, Subject::Instance(1)); // the first one decides the level
-    let (lines, summary) = story.split_once("\n\n").expect("a summary");
-    assert!(summary.contains("2a → votes of a majority") && !summary.contains('?'), "{story}");
-    for line in lines.lines().filter(|line| !line.contains("DECIDED")) {
-        assert!(told.iter().any(|told| line.ends_with(told.as_str())), "only wire story tells {line}");
-    }
-    for what in ["submitted", "proposed", "accepted by A", "DECIDED", "acknowledged"] {
-        assert!(lines.contains(what), "{what}: {story}");
     }
 }
 
@@ -105,7 +98,7 @@ fn the_tools_follow_values_through_fragments() {
     let first = dumped.lines().find(|line| line.contains("2a-fragment")).expect("something spans");
     let instance = first.split(' ').find_map(|word| word.strip_prefix('i')?.parse().ok()).expect(first);
     let story = traces::told(&bytes, Subject::Instance(instance));
-    for what in ["submitted", "proposed", "DECIDED", "acknowledged"] {
+    for what in ["  submit  ", "  accept  ", "  decided  ", " s  submit → ack"] {
         assert!(story.contains(what), "{what}: {story}");
     }
     assert_eq!(traces::counted(&bytes)["values_chosen"], 10);

@@ -10,10 +10,10 @@ use paxos_sim::{Explorer, Script, Story, Watch};
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use wire::pcapng::{self, Direction, Passage};
-use wire::{Batch, LISTED, Layout, ProcessId, Role, ServiceName, Stamp, Submit};
+use wire::{Batch, Control, Entry, LISTED, Layout, ProcessId, Role, ServiceName, Stamp, Submit};
 
 /// The instances of a line that announces a decision, and its text after the colon.
-fn decision(line: &str) -> Option<(RangeInclusive<u64>, &str)> {
+pub fn decision(line: &str) -> Option<(RangeInclusive<u64>, &str)> {
     let (_, rest) = line.split_once("  decided   instance")?;
     let numbers: Vec<u64> = rest.split(',').next()?.split(' ').filter_map(|word| word.parse().ok()).collect();
     let values = rest.split_once(": ").and_then(|(_, values)| values.split(" (over ").next());
@@ -34,7 +34,7 @@ fn printed<'a>(log: &'a CheckedLog, instances: &RangeInclusive<u64>) -> Vec<&'a 
 }
 
 /// Checks one decision. Returns whether it named values that could be compared one by one.
-fn compare(log: &CheckedLog, instances: &RangeInclusive<u64>, text: &str, line: &str) -> bool {
+pub fn compare(log: &CheckedLog, instances: &RangeInclusive<u64>, text: &str, line: &str) -> bool {
     let batches = instances.clone().map(|instance| Batch::again(log.batches.chosen(instance).expect(line)));
     let batches: Vec<Batch> = batches.collect();
     assert_eq!(
@@ -84,7 +84,18 @@ fn under_loss_duplication_and_elections_every_decision_is_what_the_learners_prin
         }
         let decided: BTreeSet<u64> =
             whole.lines().filter_map(decision).flat_map(|(range, _)| range).collect();
-        assert_eq!(decided, (0..run.world.frontier()).collect(), "seed {seed}");
+        let is_shown = |instance: &u64| {
+            let batch = Batch::again(log.batches.chosen(*instance).expect("it is decided"));
+            let raises = |entry: Entry| matches!(Control::of(&entry), Some(Control::Raise { .. }));
+            batch.is_noop() || !batch.entries().all(raises)
+        };
+        assert_eq!(
+            decided,
+            (0..run.world.frontier())
+                .filter(|instance| decided.contains(instance) || is_shown(instance))
+                .collect(),
+            "seed {seed}"
+        );
         adopted += whole.matches("had accepted it").count();
         for text in Poor::ALL.map(|poor| explained(&poor.of(seed, &bytes))).iter().chain([&whole]) {
             for (line, (instances, values)) in text.lines().filter_map(|line| Some((line, decision(line)?))) {

@@ -14,7 +14,7 @@ use wire_tool::dump::{CaptureInput, Host};
 
 /// A capture that stays in memory.
 #[derive(Clone, Default)]
-struct Memory(Rc<RefCell<Vec<u8>>>);
+pub struct Memory(pub Rc<RefCell<Vec<u8>>>);
 
 impl Write for Memory {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {

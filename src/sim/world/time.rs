@@ -128,6 +128,9 @@ impl World {
         };
         self.counts.arrivals += 1;
         if process.arrive(socket, (from, packet), self.packets.bytes(packet).len()) {
+            if let Some(listener) = self.trace.as_mut().and_then(|trace| trace.arrivals.as_mut()) {
+                listener(self.now.max(process.paused_until), me, self.packets.bytes(packet));
+            }
             return self.wake(start, self.now);
         }
         self.counts.overflowed += 1;

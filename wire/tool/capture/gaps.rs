@@ -1,6 +1,17 @@
 //! Counts the packets that a capture is known to lack.
 
+use super::CapturedDatagram;
 use std::fmt;
+
+/// Follows a number in the comment of a trace whose disk was too slow.
+const UNWRITTEN: &str = " packets are left out here";
+
+/// Whether packets may be missing from the capture at this datagram, although they have arrived. A trace
+/// says so, and any other capture may have cut off packets that the kernel had joined.
+pub(crate) fn omits_packets(CapturedDatagram { note, truncated, .. }: &CapturedDatagram) -> bool {
+    note.comment.as_ref().is_some_and(|comment| comment.contains(UNWRITTEN))
+        || truncated.is_some() && note.process.is_none()
+}
 
 /// What is missing from a capture, by cause.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -24,7 +35,7 @@ impl CaptureGaps {
             |before: &str, after: &str| comment.strip_prefix(before)?.split_once(after)?.0.parse().ok();
         CaptureGaps {
             dropped: count("the kernel dropped ", " datagrams").unwrap_or(0),
-            unwritten: count("", " packets are left out here").unwrap_or(0),
+            unwritten: count("", UNWRITTEN).unwrap_or(0),
             overruns: 0,
             ends_early: comment == wire::pcapng::WRITE_FAILED,
         }

@@ -30,6 +30,7 @@ pub use super::version5::TranslatedBodies;
 pub use datagram::{CapturedDatagram, Cause, Note, Truncated};
 pub use error::CaptureError;
 pub use gaps::CaptureGaps;
+pub(crate) use gaps::omits_packets;
 pub use link::LinkType;
 pub use wire::pcapng::Direction;
 

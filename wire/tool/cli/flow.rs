@@ -1,10 +1,10 @@
 //! `wire flow`: its options, and where the picture goes.
 
 use super::captures::{CaptureArgs, Talk, name, say};
-use crate::dump::{Filter, SenderId};
-use crate::flow::{FlowOptions, FlowSummary, PictureFormat, explained_flow, flow};
+use crate::dump::Filter;
+use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
 use crate::text::cut_advice;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::process::ExitCode;
 
 const AFTER_HELP: &str = "\
@@ -38,7 +38,7 @@ pub struct FlowArgs {
     #[arg(short, long, value_name = "FILE", value_parser = target)]
     output: Target,
 
-    /// Draw only the steps of Paxos, which wire dump --explain prints
+    /// Draw only the steps of Paxos, in the words of wire dump --explain
     #[arg(long)]
     explain: bool,
 
@@ -76,36 +76,25 @@ fn target(text: &str) -> Result<Target, String> {
     Ok(Target { path: Some(path), format })
 }
 
-/// The process after which a file is named.
-fn process(path: &Path) -> Option<SenderId> {
-    let stem = path.file_name()?.to_str()?.split('.').next()?.to_ascii_lowercase();
-    let digits = stem.trim_start_matches(|letter: char| letter.is_ascii_lowercase() || "-_".contains(letter));
-    let role = stem[..stem.len() - digits.len()].trim_end_matches(['-', '_']);
-    let known = wire::Role::ALL.into_iter().find(|known| role == known.name());
-    let letter = known.map_or(role.to_owned(), |known| known.letter().to_string());
-    SenderId::read(&format!("{letter}{digits}"))
-}
-
 pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
     let mut talk = Talk::default();
-    let (paths, inputs) = args.captures.open(&mut talk)?;
+    let (_, inputs) = args.captures.open(&mut talk)?;
     if inputs.is_empty() {
         return Ok(ExitCode::FAILURE);
     }
-    let traces: Vec<_> = paths.iter().map(|path| process(path)).collect();
     let last = |path: &PathBuf| {
         path.file_name().map_or_else(|| name(path), |last| last.to_string_lossy().into_owned())
     };
     let named = || args.captures.files.iter().map(last).collect::<Vec<_>>().join(", ");
     let options = FlowOptions {
         filter: args.filter,
+        is_explained: args.explain,
         format: args.output.format,
         events_max: args.events as usize,
         title: args.title.unwrap_or_else(named),
     };
     let filtered = options.filter != Filter::default();
-    let draw = if args.explain { explained_flow } else { flow };
-    let (text, summary) = draw(inputs, traces, &options, &mut talk);
+    let (text, summary) = flow(inputs, &options, &mut talk);
     match args.output.path {
         None => super::print(&text)?,
         Some(path) => {
@@ -141,24 +130,6 @@ fn told(summary: &FlowSummary, filtered: bool) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_file_is_a_trace_when_it_is_called_after_a_process() {
-        let told = |path| process(Path::new(path)).map(|process| process.to_string());
-        for (path, name) in [
-            ("A2.pcap", "A2"),
-            ("/some/where/l1.pcapng", "L1"),
-            ("learner1.pcap", "L1"),
-            ("acceptor-3.pcapng.1", "A3"),
-            ("proposer_65535.pcap", "P65535"),
-        ] {
-            assert_eq!(told(path).as_deref(), Some(name), "{path}");
-        }
-        for path in ["run.pcap", "-", "run1.pcap", "x1.pcap", "a.pcap", "1.pcap", "a1b.pcap", "é1.pcap", ""]
-        {
-            assert_eq!(told(path), None, "{path}");
-        }
-    }
 
     #[test]
     fn the_name_of_the_output_says_what_it_is() {

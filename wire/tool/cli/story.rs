@@ -7,9 +7,8 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 const AFTER_HELP: &str = "\
-Each line shows the seconds since the first packet of the cluster, what the packet means for the story,
-and the packet as wire dump prints it. Retries, and votes that a later 2b repeats, are counted and not
-shown. At the end you see how long each step took.
+The lines are those of wire dump --explain: the steps of the instance or value, the packets that were lost,
+and the elections before its decision. At the end you see how long each step took.
 
 The captures are read twice, so they must be files, not pipes or standard input. They do not show
 everything. A learner says how far it has delivered only in its reports. Traces of processes cut

@@ -263,11 +263,23 @@ fn malformed_packets_are_flagged_with_the_reason() {
 
 #[test]
 #[ignore = "needs tshark"]
-fn every_ephemeral_port_carries_our_packets_and_those_of_its_owner() {
-    let bacnet = udp_from(47808, &[0x81, 0x0B, 0, 8, 1, 0, 0x10, 8]);
-    let ours = (32768..=u16::MAX).map(|port| udp_from(port, &packet(0)));
+fn a_port_of_another_protocol_carries_our_packets_and_those_of_its_owner() {
+    let mut bacnet = udp_from(47808, &[0x81, 0x0B, 0, 8, 1, 0, 0x10, 8]);
+    bacnet.copy_within(20..22, 22); // It has this port at both ends.
+    let ours = (7000..=7009).chain(32768..=u16::MAX).map(|port| udp_from(port, &packet(0)));
     let tshark = Tshark::with_ip_packets(std::iter::once(bacnet).chain(ours));
     assert_eq!(tshark.run(&["-Y", "!paxos", "-T", "fields", "-e", "bvlc.function"]), "0x0b\n");
+}
+
+#[test]
+#[ignore = "needs tshark"]
+fn a_cut_packet_has_its_fixed_fields() {
+    let mut run = crate::capture::samples::run::SampleRun::default();
+    run.propose(0, 1, 7, &[b'x'; 300]);
+    let tshark = Tshark::new(&[]);
+    std::fs::write(tshark.directory.join("run.pcap"), run.pcap(0, 96, |_| true))
+        .expect("a capture for the test");
+    assert_eq!(tshark.frames(r#"paxos.kind == "2a" && paxos.instance == 7"#), [0]);
 }
 
 #[test]

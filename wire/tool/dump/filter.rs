@@ -104,6 +104,10 @@ impl Filter {
         self.instances.is_none_or(|wanted| wanted.contains(instance))
     }
 
+    pub(crate) fn wants_any(&self, instances: Range) -> bool {
+        self.instances.is_none_or(|wanted| wanted.meets(instances))
+    }
+
     pub(crate) fn wants_ballot(&self, ballot: Ballot) -> bool {
         self.ballot.is_none_or(|wanted| wanted.is(ballot))
     }
@@ -182,6 +186,12 @@ impl Filter {
 impl fmt::Display for SenderId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}{}", self.role.letter(), self.id)
+    }
+}
+
+impl std::hash::Hash for SenderId {
+    fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
+        (self.role as u8, self.id).hash(state);
     }
 }
 

@@ -74,6 +74,8 @@ pub struct Merge<'a> {
     due: Vec<usize>,
     /// The inputs that had no data when they were last asked.
     pending: Vec<usize>,
+    /// The inputs that have ended, in that order.
+    pub ended: Vec<usize>,
     /// Datagrams returned since inputs without data were last asked.
     taken: u32,
     spare: Vec<u8>,
@@ -99,6 +101,7 @@ impl<'a> Merge<'a> {
             heads: inputs.into_iter().map(head).collect(),
             ready: BinaryHeap::new(),
             pending: Vec::new(),
+            ended: Vec::new(),
             taken: 0,
             spare: Vec::new(),
         }
@@ -126,7 +129,7 @@ impl<'a> Merge<'a> {
                 match &head.next {
                     Some(datagram) => self.ready.push(Reverse((datagram.time_ns, at))),
                     None if head.stream.is_some() => self.pending.push(at),
-                    None => {}
+                    None => self.ended.push(at),
                 }
             }
             if let Some(Reverse((_, at))) = self.ready.pop() {

@@ -1,22 +1,27 @@
-//! Finds out which step of the protocol a packet is, and makes its line.
+//! Turns packets into the steps of the protocol. Every view but `wire check` gets its steps here.
 
 mod catch_up;
 mod election;
+mod losses;
 mod voting;
 
-use super::lines::{Line, Lines, Receiver, Sending};
+use super::Detail;
+use super::event::{Event, Occurrence, Receiver};
 use super::log::{Log, SeenBatch};
+use super::recent::{QuickHash, RecentMap};
 use super::step::Step;
+use super::traces::Traces;
 use super::values::{Contents, ValueReader};
 use crate::addresses::{Addresses, Audience};
-use crate::dump::{Filter, SenderId};
-use crate::facts::led_ballot;
+use crate::dump::{CaptureInput, Filter, SenderId};
+use crate::facts::{entry_ids, led_ballot};
 use crate::outline::{Front, Outline, Part};
 use crate::requests::{CatchUpRequest, Requests};
 use crate::sighting::Sighting;
+use std::hash::{BuildHasher, Hash};
 use std::net::SocketAddr;
 use std::rc::Rc;
-use wire::{Ballot, Batch, Body, Entry, Kind, Packet, Range, Role, flags};
+use wire::{AckRecord, Ballot, Batch, Body, Entry, Kind, Packet, Range, Role, SessionStatus, flags};
 
 /// How many logs are followed at once.
 const LOGS_MAX: usize = 4;
@@ -32,14 +37,39 @@ pub fn is_step(kind: Kind) -> bool {
 
 pub struct Interpreter<'a> {
     filter: &'a Filter,
-    pub(super) lines: Lines,
+    detail: Detail,
+    /// The events of the latest packet.
+    events: Vec<Event>,
+    /// The steps that their senders may repeat, by key.
+    taken: RecentMap<u64, TakenStep>,
     values: ValueReader,
-    addresses: Addresses,
+    pub addresses: Addresses,
+    traces: Traces,
     requests: Requests,
+    /// The request that has caused the latest packet.
+    cause: Option<CatchUpRequest>,
     /// The log of the latest packet that named one, and the others that were seen.
     log: Log,
     other_logs: Vec<Log>,
     first_log: u32,
+}
+
+/// A packet, as far as it matters for telling retries from copies.
+#[derive(Clone, Copy)]
+struct Sending {
+    time_ns: i128,
+    sequence: u64,
+    is_wanted: bool,
+    is_cut: bool,
+}
+
+/// A step that a process has taken, and may repeat.
+struct TakenStep {
+    first_ns: i128,
+    /// The highest sequence number of its packets. Copies of one packet share the number.
+    sequence: u64,
+    retries: u64,
+    is_cut: bool,
 }
 
 /// A packet with its fragments put together.
@@ -49,7 +79,6 @@ struct Message<'a> {
     /// `None` if the capture has cut it.
     packet: Option<Packet<'a>>,
     destination: SocketAddr,
-    cause: Option<CatchUpRequest>,
     /// The log that its line must name.
     log: Option<u32>,
 }
@@ -65,34 +94,66 @@ impl Message<'_> {
         (sender.role as u8, sender.id, sender.incarnation)
     }
 
-    fn is_comparison(&self) -> bool {
-        self.cause.is_some_and(|request| request.is_comparison)
-    }
-
-    fn line(&self, receiver: Receiver, step: Step) -> Line {
-        Line::new(self.sending.time_ns, self.log, step).sent(self.sender(), Some(receiver))
+    fn event(&self, receiver: Receiver, step: Step) -> Event {
+        Event::new(self.sending.time_ns, self.log, step).sent(self.sender(), Some(receiver))
     }
 }
 
 impl<'a> Interpreter<'a> {
-    /// With `lists_all`, a line shows every value of its batch.
-    pub fn new(filter: &'a Filter, lists_all: bool) -> Interpreter<'a> {
+    /// It reports the steps that pass the filter. The other packets still count as evidence.
+    pub fn new(inputs: &[CaptureInput], filter: &'a Filter, detail: Detail) -> Interpreter<'a> {
         Interpreter {
             filter,
-            lines: Lines::default(),
-            values: ValueReader::new(lists_all),
+            detail,
+            events: Vec::new(),
+            taken: RecentMap::default(),
+            values: ValueReader::new(detail),
             addresses: Addresses::default(),
+            traces: Traces::new(inputs.iter().map(|input| input.name.as_str())),
             requests: Requests::default(),
+            cause: None,
             log: Log::default(),
             other_logs: Vec::new(),
             first_log: 0,
         }
     }
 
-    /// Returns whether a line stands for this packet, and discards the lines.
-    pub fn select(&mut self, sighting: &Sighting) -> bool {
-        while self.lines.release(Lines::HELD_MAX).is_some() {}
-        self.see(sighting)
+    /// Replaces `events` with what this packet shows. It must see all packets. A further copy shows no step.
+    pub fn see(&mut self, sighting: &Sighting, events: &mut Vec<Event>) {
+        let packet = if let Part::Packet(packet) = &sighting.part { Some(packet) } else { None };
+        if let Some(packet) = packet.filter(|_| !sighting.is_bundled) {
+            self.addresses.learn(sighting.datagram, packet);
+        }
+        self.cause =
+            sighting.outline.and_then(|outline| self.requests.cause(sighting.datagram, &outline, packet));
+        self.find_steps(sighting);
+        if self.detail > Detail::Counts {
+            self.find_losses(sighting);
+        }
+        events.clear();
+        std::mem::swap(events, &mut self.events);
+    }
+
+    /// Whether the latest packet belongs to a learner's comparison after an election.
+    pub fn is_comparison(&self) -> bool {
+        self.cause.is_some_and(|request| request.is_comparison)
+    }
+
+    /// What this ballot has proposed for a recent instance, if the capture has shown it.
+    pub fn batch(&self, instance: u64, ballot: Ballot) -> Option<&SeenBatch> {
+        self.log.batch(instance, ballot)
+    }
+
+    /// The proposer that leads, as far as the capture has shown.
+    pub fn leader(&self) -> Option<SenderId> {
+        let leader = &self.log.leader;
+        (!leader.ballot.is_zero() && !leader.has_resigned)
+            .then(|| SenderId { role: Role::Proposer, id: leader.ballot.proposer() })
+    }
+
+    /// How many votes make a majority.
+    pub fn quorum(&self) -> usize {
+        self.log.stances.quorum()
     }
 
     /// The first instance without a decision that the filter asks for, and how many there are.
@@ -101,18 +162,11 @@ impl<'a> Interpreter<'a> {
         Some((wanted.next()?, 1 + wanted.count()))
     }
 
-    /// Returns whether a line stands for this packet. That is false for a further copy.
-    pub(super) fn see(&mut self, sighting: &Sighting) -> bool {
-        let message = sighting.message().filter(|_| !matches!(sighting.part, Part::Sealed(..)));
-        let Some((outline, packet)) = message else { return false };
+    fn find_steps(&mut self, sighting: &Sighting) {
+        let Some((outline, packet)) = sighting.message().filter(|_| !sighting.part.lacks_key()) else {
+            return;
+        };
         let (time_ns, kind) = (sighting.time_ns, outline.kind.whole());
-        // Relays send the leader's proposals and watermarks from their own addresses.
-        if let Some(packet) = &packet
-            && !sighting.is_bundled
-            && !matches!(kind, Kind::Phase2a | Kind::Watermark | Kind::Submit | Kind::Repair)
-        {
-            self.addresses.learn(sighting.datagram, packet);
-        }
         self.log.leader.hear(outline.sender, time_ns);
         let led = match (&packet, outline.front) {
             (Some(packet), _) => led_ballot(packet),
@@ -126,10 +180,11 @@ impl<'a> Interpreter<'a> {
             }
             Some(Body::Hello(body, _)) => outline.sender.role != Role::Proposer || !body.ends(outline.sender),
             Some(Body::Checkpoint(body)) => body.kept_from.get() == 0,
+            Some(Body::Ack(..) | Body::Report(_)) => false,
             _ => !is_step(kind) && led.is_none(),
         };
         if is_routine {
-            return false;
+            return;
         }
         let log = outline.header.log.get();
         let names_log = log != 0 && (kind.info().names_log || led.is_some());
@@ -146,52 +201,105 @@ impl<'a> Interpreter<'a> {
             outline,
             packet,
             destination: sighting.datagram.destination,
-            cause: self.requests.cause(sighting.datagram, &outline, packet.as_ref()),
             log: (names_log && log != self.first_log).then_some(log),
         };
-        let leads = names_log && led.is_some_and(|ballot| self.leads(&message, ballot));
-        self.interpret(&message) | leads
+        if let Some(ballot) = led.filter(|_| names_log) {
+            self.leads(&message, ballot);
+        }
+        self.interpret(&message);
     }
 
-    fn interpret(&mut self, message: &Message) -> bool {
+    fn interpret(&mut self, message: &Message) {
         let Some(packet) = message.packet else {
             return match message.outline.front {
                 Front::Submit { session, number } => self.submit(message, session, number, None),
                 Front::Phase2a { ballot, instance, decided_until } => {
-                    self.watermark(message, ballot, decided_until)
-                        | self.accept(message, instance, ballot, None)
+                    self.watermark(message, ballot, decided_until);
+                    self.accept(message, instance, ballot, None);
                 }
-                Front::Repair { ballot, instance } => self.batch(message, instance, ballot, None),
-                Front::Other => false,
+                Front::Repair { ballot, instance } => self.repair(message, instance, ballot, None),
+                Front::Other => {}
             };
         };
         match packet.body {
-            Body::Submit(body, piece) => match body.entry(packet.sender.id, piece) {
-                Some(entry) => self.submit(message, entry.incarnation, entry.number, Some(entry)),
-                None => false,
-            },
+            Body::Submit(body, piece) => {
+                if let Some(entry) = body.entry(packet.sender.id, piece) {
+                    self.submit(message, entry.incarnation, entry.number, Some(entry));
+                }
+            }
             Body::Phase1a(body) => self.prepare(message, body),
             Body::Phase1b(body, _, runs) => self.promise(message, body, runs),
             Body::Nack(body) => self.refuse(message, body),
             Body::Phase2a(body, batch) => {
                 let ballot = body.ballot(packet.sender);
-                self.watermark(message, ballot, body.decided_until.get())
-                    | self.accept(message, body.instance.get(), ballot, Some(batch))
+                self.watermark(message, ballot, body.decided_until.get());
+                self.accept(message, body.instance.get(), ballot, Some(batch));
             }
             Body::Phase2b(body, lives, ranges) => {
-                self.fence(message, body) | self.accepted(message, body, lives, ranges)
+                self.fence(message, body);
+                self.accepted(message, body, lives, ranges);
             }
             Body::Watermark(body) => self.watermark(message, body.ballot.get(), body.decided_until.get()),
             Body::CatchUp(_, ranges) => self.catch_up(message, ranges),
             Body::Fetch(body, ranges) => self.fetch(message, body, ranges),
             Body::Repair(body, batch) => {
-                self.batch(message, body.instance.get(), body.ballot.get(), Some(batch))
+                self.repair(message, body.instance.get(), body.ballot.get(), Some(batch));
             }
             Body::Heartbeat(_) => self.resign(message, "and lets another proposer lead"),
             Body::Hello(..) => self.resign(message, "because its process ends"),
             Body::Checkpoint(body) => self.trimmed(message, body),
-            _ => false,
+            Body::Ack(_, records) => records.iter().for_each(|record| self.acknowledge(message, record)),
+            Body::Report(body) if packet.sender.role == Role::Learner => {
+                self.report_hidden(message, Step::Delivered { until: body.delivered_until.get() });
+            }
+            _ => {}
         }
+    }
+
+    fn report(&mut self, event: Event) {
+        let contents = event.step.contents().filter(|_| !event.step.is_answer());
+        let is_hidden = event.is_hidden || contents.is_some_and(|contents| self.hides(contents));
+        self.events.push(Event { is_hidden, ..event });
+    }
+
+    fn report_hidden(&mut self, message: &Message, step: Step) {
+        if message.sending.is_wanted {
+            self.report(Event { is_hidden: true, ..message.event(Receiver::Unknown, step) });
+        }
+    }
+
+    /// Reports a step that its sender may repeat, unless the packet is only a copy.
+    fn report_once(&mut self, identity: impl Hash, sending: Sending, event: impl FnOnce(&mut Self) -> Event) {
+        let Sending { time_ns, sequence, is_wanted, is_cut } = sending;
+        let key = QuickHash::default().hash_one(identity);
+        let occurrence = match self.taken.get_mut(&key) {
+            None => {
+                self.taken.insert(key, TakenStep { first_ns: time_ns, sequence, retries: 0, is_cut });
+                Occurrence::First { key: Some(key) }
+            }
+            Some(taken) if sequence > taken.sequence => {
+                (taken.sequence, taken.retries) = (sequence, taken.retries + 1);
+                Occurrence::Retry { key, count: taken.retries, lasted_ns: time_ns - taken.first_ns }
+            }
+            Some(taken) if taken.is_cut && !is_cut => {
+                taken.is_cut = false;
+                Occurrence::Completion { key }
+            }
+            Some(_) => return,
+        };
+        if is_wanted {
+            let event = event(self);
+            self.report(Event { occurrence, ..event });
+        }
+    }
+
+    /// Bookkeeping is shown only to somebody who asks for its instance.
+    fn hides(&self, contents: &Contents) -> bool {
+        contents.is_bookkeeping && self.filter.instances.is_none()
+    }
+
+    fn hides_proposal(&self, instance: u64, ballot: Ballot) -> bool {
+        self.log.batch(instance, ballot).is_some_and(|batch| self.hides(&batch.contents))
     }
 
     /// Makes this the current log.
@@ -225,23 +333,37 @@ impl<'a> Interpreter<'a> {
         let has_client = |batch: Batch| batch.entries().any(|entry| clients.contains(&entry.client));
         SeenBatch {
             contents: Rc::new(batch.map_or_else(Contents::cut, |batch| self.values.read_batch(batch))),
+            entries: batch.into_iter().flat_map(entry_ids).collect(),
+            values: batch.map(|batch| batch.entries().map(values_in).sum()),
             digest: batch.map(|batch| wire::checksum(0, batch.as_bytes())),
             is_wanted: clients.is_empty() || batch.is_some_and(has_client),
         }
     }
 
-    fn submit(&mut self, message: &Message, session: u64, number: u64, entry: Option<Entry>) -> bool {
+    fn submit(&mut self, message: &Message, session: u64, number: u64, entry: Option<Entry>) {
         let receiver = match self.addresses.audience(message.destination) {
             Audience::One(process) => Receiver::One(process),
             _ => Receiver::Group(Role::Proposer),
         };
         // What a client repeats to a new leader gets a new line.
         let identity = (Kind::Submit as u8, message.sender().id, session, number, self.log.leader.ballot);
-        self.lines.add_once(identity, message.sending, || {
-            let contents = Rc::new(entry.map_or_else(Contents::cut, |entry| self.values.read([entry])));
-            message.line(receiver, Step::Submit { entries: only(number), contents })
-        })
+        self.report_once(identity, message.sending, |this| {
+            let contents = Rc::new(entry.map_or_else(Contents::cut, |entry| this.values.read([entry])));
+            message.event(receiver, Step::Submit { session, entries: only(number), contents })
+        });
     }
+
+    fn acknowledge(&mut self, message: &Message, record: &AckRecord) {
+        if record.status() == Some(SessionStatus::Open) {
+            let until = (record.client.get(), record.incarnation.get(), record.decided_until.get());
+            self.report_hidden(message, Step::Acknowledged { until });
+        }
+    }
+}
+
+/// How many values end in an entry. The oldest clients do not say so, and theirs must be counted.
+fn values_in(entry: Entry) -> u64 {
+    if entry.count() > 0 { entry.count().into() } else { entry.values().count() as u64 }
 }
 
 fn only(number: u64) -> Range {

@@ -1,7 +1,8 @@
 //! What the capture shows of one log: its proposals, the votes for them, and so its decisions.
 
-use super::step::{Decision, EarlierVote, Evidence};
+use super::step::{Decision, EarlierVote, Evidence, Step};
 use super::values::Contents;
+use crate::facts::EntryId;
 use crate::votes::Stances;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -20,6 +21,9 @@ const VOTERS_MAX: usize = 64;
 #[derive(Clone)]
 pub struct SeenBatch {
     pub contents: Rc<Contents>,
+    /// Its entries, and how many values end in them. Both are unknown if the capture has cut it.
+    pub entries: Rc<[EntryId]>,
+    pub values: Option<u64>,
     /// A hash of its bytes, unless the capture has cut them.
     pub digest: Option<u64>,
     /// It passes the filter for clients.
@@ -206,6 +210,22 @@ impl Log {
         let digest = |ballot| self.batch(instance, ballot)?.digest;
         let is_same = digest(highest).zip(digest(ballot)).map(|(earlier, now)| earlier == now);
         Some(EarlierVote { acceptors, ballot: highest, is_same })
+    }
+
+    /// The votes of lower ballots for other batches than the one that `ballot` has decided.
+    pub fn abandoned(&self, instance: u64, ballot: Ballot) -> Vec<Step> {
+        let proposals = self.instances.get(&instance).map_or(&[][..], |slot| &slot.proposals);
+        let abandoned = |proposal: &Proposal| {
+            let (batch, decided) = (proposal.batch.as_ref()?, self.batch(instance, ballot)?);
+            let voters = proposal.votes.iter().map(|stance| self.stances.voter(*stance).0);
+            (batch.digest? != decided.digest? && !proposal.votes.is_empty()).then(|| Step::Abandoned {
+                instance,
+                ballot: proposal.ballot,
+                acceptors: voters.collect(),
+                contents: batch.contents.clone(),
+            })
+        };
+        proposals.iter().filter(|proposal| proposal.ballot < ballot).filter_map(abandoned).collect()
     }
 
     fn forget_oldest(&mut self) {

@@ -48,6 +48,10 @@ impl<K: Hash + Eq, V> RecentMap<K, V> {
         self.young.get_mut(key).or_else(|| self.old.get_mut(key))
     }
 
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
+        self.young.values_mut().chain(self.old.values_mut())
+    }
+
     pub fn insert(&mut self, key: K, value: V) {
         if self.young.len() == GENERATION {
             std::mem::swap(&mut self.young, &mut self.old);

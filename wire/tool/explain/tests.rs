@@ -5,7 +5,7 @@ use super::*;
 use crate::capture::Capture;
 use crate::capture::samples::run::{ACCEPTORS, Calm, LEARNERS, PROPOSERS, SampleRun};
 use crate::dump::InstanceFilter;
-use crate::flow::{FlowOptions, PictureFormat, explained_flow};
+use crate::flow::{FlowOptions, PictureFormat, flow};
 use std::time::Duration;
 use wire::{
     Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, Phase2b,
@@ -14,26 +14,26 @@ use wire::{
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
 
-const FIRST: Ballot = Ballot::new(1, 1, 7);
-const SECOND: Ballot = Ballot::new(2, 2, 7);
+pub const FIRST: Ballot = Ballot::new(1, 1, 7);
+pub const SECOND: Ballot = Ballot::new(2, 2, 7);
 const LIVES: [u64; 3] = [11, 12, 13];
 
 /// A run with three acceptors, in which a packet follows every 100 µs.
 #[derive(Default)]
-struct Scene {
-    run: SampleRun,
+pub struct Scene {
+    pub run: SampleRun,
     us: u32,
 }
 
 /// The `ends` of an entry, and its bytes.
 type Piece = (u16, Vec<u8>);
 
-fn lines_of(text: &str) -> Piece {
+pub fn lines_of(text: &str) -> Piece {
     (text.matches('\n').count() as u16, text.into())
 }
 
 impl Scene {
-    fn send<B: wire::FixedBody>(
+    pub fn send<B: wire::FixedBody>(
         &mut self,
         from: (Role, u16),
         flags: u8,
@@ -49,23 +49,23 @@ impl Scene {
         self.after(100)
     }
 
-    fn after(&mut self, us: u32) -> &mut Scene {
+    pub fn after(&mut self, us: u32) -> &mut Scene {
         self.us += us;
         self
     }
 
-    fn submit(&mut self, number: u64, (ends, bytes): &Piece) -> &mut Scene {
+    pub fn submit(&mut self, number: u64, (ends, bytes): &Piece) -> &mut Scene {
         self.send((Role::Client, 1), 0, &Submit { ends: (*ends).into(), ..Submit::new(7, number) }, &[bytes])
     }
 
     /// Entry N of client 1 goes into instance N.
-    fn propose(&mut self, ballot: Ballot, instance: u64, (ends, bytes): &Piece) -> &mut Scene {
+    pub fn propose(&mut self, ballot: Ballot, instance: u64, (ends, bytes): &Piece) -> &mut Scene {
         let entry = EntryHeader { ends: (*ends).into(), ..EntryHeader::new(1, 7, instance, bytes.len()) };
         let body = Phase2a::new(instance, 0, ballot.round());
         self.send((Role::Proposer, ballot.proposer()), 0, &body, &[entry.as_bytes(), bytes])
     }
 
-    fn vote(&mut self, id: u16, ballot: Ballot, instances: std::ops::Range<u64>) -> &mut Scene {
+    pub fn vote(&mut self, id: u16, ballot: Ballot, instances: std::ops::Range<u64>) -> &mut Scene {
         self.vote_knowing(id, ballot, instances, &LIVES)
     }
 
@@ -83,7 +83,7 @@ impl Scene {
         self.send((Role::Acceptor, id), 0, &body, &[lives.as_bytes(), range.as_bytes()])
     }
 
-    fn prepare(&mut self, ballot: Ballot) -> &mut Scene {
+    pub fn prepare(&mut self, ballot: Ballot) -> &mut Scene {
         self.send(
             (Role::Proposer, ballot.proposer()),
             0,
@@ -93,25 +93,25 @@ impl Scene {
     }
 
     /// The acceptor reports that it has accepted instance 0 in the first ballot, or nothing.
-    fn promise(&mut self, id: u16, ballot: Ballot, has_accepted: bool) -> &mut Scene {
+    pub fn promise(&mut self, id: u16, ballot: Ballot, has_accepted: bool) -> &mut Scene {
         let top = u64::from(has_accepted).into();
         let body = Phase1b { ballot: ballot.into(), until: top, top, ..Phase1b::new_zeroed() };
         let runs = Vec::from_iter(has_accepted.then(|| Run::new(Range::new(0, 1), FIRST)));
         self.send((Role::Acceptor, id), 0, &body, &[runs.as_bytes()])
     }
 
-    fn watermark(&mut self, ballot: Ballot, until: u64) -> &mut Scene {
+    pub fn watermark(&mut self, ballot: Ballot, until: u64) -> &mut Scene {
         let body =
             Watermark { ballot: ballot.into(), decided_until: until.into(), proposed_until: until.into() };
         self.send((Role::Proposer, ballot.proposer()), 0, &body, &[])
     }
 
-    fn ask(&mut self, have_until: u64, instance: u64) -> &mut Scene {
+    pub fn ask(&mut self, have_until: u64, instance: u64) -> &mut Scene {
         let range = RangeRecord::new(Range::new(instance, instance + 1));
         self.send((Role::Learner, 1), 0, &CatchUp { have_until: have_until.into() }, &[range.as_bytes()])
     }
 
-    fn answer(&mut self, instance: u64, text: &str) -> &mut Scene {
+    pub fn answer(&mut self, instance: u64, text: &str) -> &mut Scene {
         let entry = EntryHeader { ends: 1.into(), ..EntryHeader::new(1, 7, instance, text.len()) };
         let body = Repair { instance: instance.into(), ballot: FIRST.into() };
         self.send((Role::Proposer, 1), flags::DECIDED, &body, &[entry.as_bytes(), text.as_bytes()])
@@ -144,7 +144,7 @@ impl Host for Explanation {
     }
 }
 
-fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
+pub fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
     files
         .iter()
         .map(|file| CaptureInput { name: "a".into(), stream: Box::new(Capture::new(&file[..])) })
@@ -162,7 +162,7 @@ fn explained_with(files: &[Vec<u8>], options: ExplainOptions) -> Explanation {
     Explanation { text: String::from_utf8(text).expect("text"), summary: summary.to_string(), ..host }
 }
 
-fn steps(text: &str) -> Vec<String> {
+pub fn steps(text: &str) -> Vec<String> {
     text.lines().map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" ")).collect()
 }
 
@@ -323,13 +323,15 @@ fn live_lines_wait_until_it_is_quiet_and_later_retries_get_ever_fewer_lines() {
         scene.submit(0, &word);
     }
     let (filter, mut text, mut now) = (Filter::default(), String::new(), Instant::now());
-    let mut interpreter = Interpreter::new(&filter, false);
+    let (mut interpreter, mut events) = (Interpreter::new(&[], &filter, Detail::Steps), Vec::new());
+    let mut lines = Lines::default();
     crate::sighting::each(inputs(&[scene.run.whole()]), &filter, &mut Calm, |sighting| {
-        interpreter.see(&sighting);
-        assert!(!interpreter.lines.settle(now));
+        interpreter.see(&sighting, &mut events);
+        events.drain(..).for_each(|event| lines.add(event));
+        assert!(!lines.settle(now));
         now += Duration::from_millis(200);
-        if interpreter.lines.settle(now) {
-            interpreter.lines.release(0).expect("one is held").print(&mut text, false);
+        if lines.settle(now) {
+            lines.release(0).expect("one is held").print(&mut text, false);
         }
     });
     let retries: Vec<&str> =
@@ -438,7 +440,7 @@ fn a_value_of_a_mebibyte_takes_one_short_line_for_each_step() {
         format!("C1 → proposers submit {value}"),
         format!("P1 → acceptors accept instances 0 to 1024, ballot 1.P1: {value}"),
         "A1 A2 → learners accepted instances 0 to 1024, ballot 1.P1".into(),
-        format!("decided instances 0 to 1024, chosen by varying majorities: {value}"),
+        format!("decided instances 1 to 1024, chosen by varying majorities: {value}"),
     ] {
         assert!(steps.iter().any(|own| own.starts_with(&step)), "{step}: {steps:#?}");
     }
@@ -527,11 +529,68 @@ fn the_elections_before_an_instance_belong_to_it() {
 #[test]
 fn the_picture_has_the_packets_that_have_a_line() {
     let (filter, format) = (Filter::default(), PictureFormat::Svg);
-    let options = FlowOptions { filter, format, events_max: 100, title: String::new() };
-    let (picture, summary) =
-        explained_flow(inputs(&[two_words().run.whole()]), vec![None], &options, &mut Calm);
+    let options = FlowOptions { filter, is_explained: true, format, events_max: 100, title: String::new() };
+    let (picture, summary) = flow(inputs(&[two_words().run.whole()]), &options, &mut Calm);
     assert_eq!(summary.packets, 10, "all but the heartbeat, the repeated vote and the last watermark");
-    assert!(!picture.contains("P1 heartbeat"));
+    let words = "instance 0: &quot;apple&quot; &quot;pear&quot;<";
+    for label in
+        [">prepare 1.P1<", ">promise 1.P1<", &format!(">accept {words}"), &format!(">decided {words}")]
+    {
+        assert!(picture.contains(label), "{label}");
+    }
+}
+
+#[test]
+fn a_value_is_not_decided_above_the_line_that_submits_it() {
+    let (mut scene, full) = (Scene::default(), lines_of(&"apple\n".repeat(100)));
+    for number in [0, 1] {
+        scene.submit(2 * number, &full).propose(FIRST, number, &full);
+        scene.vote(1, FIRST, number..number + 1).vote(2, FIRST, number..number + 1);
+    }
+    let steps = scene.steps();
+    let decisions: Vec<_> = (0..steps.len()).filter(|at| steps[*at].starts_with("decided")).collect();
+    assert!(steps[5].contains(" submit ") && decisions == [4, 8], "{steps:#?}");
+}
+
+#[test]
+fn a_vote_is_abandoned_once_another_value_is_decided() {
+    assert!(adoption("apple\n").steps().iter().all(|step| !step.contains("abandoned")));
+    let steps = adoption("plum\n").steps();
+    assert_eq!(steps[10..], [r#"abandoned instance 0, ballot 1.P1: "apple", which A1 had accepted"#]);
+}
+
+#[test]
+fn an_empty_entry_has_no_line_unless_its_instance_is_asked_for() {
+    let (mut scene, empty) = (Scene::default(), (LISTED | wire::DIGESTED, vec![1; 8]));
+    scene.submit(0, &empty).propose(FIRST, 0, &empty).vote(1, FIRST, 0..1).vote(2, FIRST, 0..1);
+    assert_eq!(
+        scene.submit(1, &lines_of("apple\n")).steps(),
+        ["P1 leads ballot 1.P1", r#"C1 → proposers submit "apple""#]
+    );
+    let only = Filter { instances: Some(InstanceFilter { first: 0, last: 0 }), ..Filter::default() };
+    assert!(explained(&[scene.run.whole()], only).text.ends_with("(2 of 3): [empty entry]\n"));
+}
+
+#[test]
+fn a_loss_needs_a_trace_that_goes_on_without_the_packet() {
+    let mut scene = Scene::default();
+    for number in 0..3 {
+        scene.propose(FIRST, number, &lines_of("apple\n"));
+    }
+    for _ in 0..15 {
+        scene.after(100_000).watermark(FIRST, 0);
+    }
+    let fourth_line = |trace: Vec<u8>| {
+        let (files, mut text) = ([scene.run.whole(), trace], Vec::new());
+        let mut inputs = inputs(&files);
+        inputs[1].name = "A2.pcap".into();
+        explain(inputs, &ExplainOptions::default(), &Output::new(&mut text), &mut Calm).1.expect("it fits");
+        steps(str::from_utf8(&text).expect("text")).swap_remove(3)
+    };
+    let trace = |keep: fn(usize) -> bool| scene.run.pcap(5, usize::MAX, keep);
+    assert_eq!(fourth_line(trace(|at| at != 1)), "P1 → acceptors lost at A2: accept instance 1, ballot 1.P1");
+    assert_eq!(fourth_line(trace(|at| at < 2)), "A2 ends its trace stops here");
+    assert!(fourth_line(trace(|at| at > 1)).contains(" accept instance 2"), "the trace begins later");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 //! A client cuts its stream into entries at any byte. A value is shown in the entry in which it ends, as a
 //! learner delivers it there. So the beginning of an unfinished value is kept for the next entry.
 
+use super::Detail;
 use super::recent::RecentMap;
 use crate::facts::EntryId;
 use std::fmt::{self, Write};
@@ -28,6 +29,8 @@ pub struct Contents {
     /// A client is in the middle of a stream: the last value goes on, or there are too many to show. The next
     /// entries may share the line, because a line for each would only fill the screen.
     pub is_open: bool,
+    /// The entries only raise the protocol level or are empty, so they teach nothing.
+    pub is_bookkeeping: bool,
     is_cut: bool,
     lists_all: bool,
 }
@@ -116,15 +119,14 @@ impl ValueStart {
 
 /// Follows the streams of all clients from entry to entry.
 pub struct ValueReader {
-    /// Every value of a batch is shown.
-    lists_all: bool,
+    detail: Detail,
     /// By entry: what precedes it of its first value.
     starts: RecentMap<EntryId, ValueStart>,
 }
 
 impl ValueReader {
-    pub fn new(lists_all: bool) -> ValueReader {
-        ValueReader { lists_all, starts: RecentMap::default() }
+    pub fn new(detail: Detail) -> ValueReader {
+        ValueReader { detail, starts: RecentMap::default() }
     }
 
     pub fn read_batch(&mut self, batch: Batch) -> Contents {
@@ -136,17 +138,30 @@ impl ValueReader {
     }
 
     pub fn read<'a>(&mut self, entries: impl IntoIterator<Item = Entry<'a>>) -> Contents {
+        if self.detail < Detail::Steps {
+            return Contents::default();
+        }
         let mut contents = Contents {
             text: String::with_capacity(2 * VALUE_WIDTH),
-            lists_all: self.lists_all,
+            lists_all: self.detail == Detail::AllValues,
             ..Contents::default()
         };
+        let (mut level, mut has_entries) = (None, false);
         for entry in entries {
-            if entry.incarnation == CHECKPOINT || entry.is_migration() {
-                add_own_entry(&mut contents, &entry);
-            } else {
+            has_entries = true;
+            if entry.incarnation != CHECKPOINT && !entry.is_migration() {
                 self.add_values(&mut contents, &entry);
+            } else if let Some(Control::Raise { level: raised }) = Control::of(&entry) {
+                level = Some(raised);
+            } else {
+                add_own_entry(&mut contents, &entry);
             }
+        }
+        contents.is_bookkeeping = has_entries && contents.text.is_empty();
+        match level {
+            _ if !contents.is_bookkeeping => {}
+            Some(level) => contents.add_phrase(format_args!("use protocol level {level}")),
+            None => contents.add_phrase(format_args!("empty entry")),
         }
         contents
     }
@@ -169,7 +184,7 @@ impl ValueReader {
         let (whole, rest) = entry.bytes().split_at(entry.whole());
         let start =
             if whole.is_empty() { start.followed_by(rest) } else { ValueStart::default().followed_by(rest) };
-        if contents.shown == 0 {
+        if contents.shown == 0 && !rest.is_empty() {
             contents.text.clear();
             contents.is_piece = true;
             write_started(&mut contents.text, &start, None);
@@ -188,7 +203,6 @@ impl ValueReader {
 fn add_own_entry(contents: &mut Contents, entry: &Entry) {
     let mut add = |phrase: fmt::Arguments| contents.add_phrase(phrase);
     match (Control::of(entry), MemberList::of(entry)) {
-        (Some(Control::Raise { level }), _) => add(format_args!("use protocol level {level}")),
         (Some(Control::Saved { replica, .. } | Control::ServiceSaved { replica, .. }), _) => {
             add(format_args!("replica {replica} has saved its state"));
         }
@@ -198,7 +212,7 @@ fn add_own_entry(contents: &mut Contents, entry: &Entry) {
         (Some(Control::Expire { client, .. }), _) => add(format_args!("end the session of C{client}")),
         (None, Some(list)) => add(format_args!("list of {} members", list.nodes.len())),
         (None, None) if entry.is_migration() => add(format_args!("step of a migration")),
-        (None, None) => add(format_args!("piece of a checkpoint")),
+        _ => add(format_args!("piece of a checkpoint")),
     }
 }
 

@@ -2,15 +2,21 @@
 
 use super::gather::PROCESSES_MAX;
 use crate::dump::SenderId;
+use crate::explain::{Contents, ElectionVerb, Event, Evidence, Instances, Step};
 use crate::facts::instances;
 use crate::outline::{Outline, Part};
 use crate::sighting::Sighting;
+use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 use std::net::SocketAddr;
-use wire::{Ballot, Body, Kind, Packet};
+use std::ops::RangeInclusive;
+use std::rc::Rc;
+use wire::{Ballot, Body, Kind, Packet, Range};
 
 /// How many characters of a packet's line are kept.
 const LINE_MAX: usize = 400;
+/// How many characters of a step are shown beside its arrow.
+const BRIEF_MAX: usize = 44;
 /// How many ranges of instances, notes and remarks an event keeps.
 const APART_MAX: usize = 16;
 
@@ -26,6 +32,8 @@ pub struct DrawnEvent {
     /// Without multicast the same packets go to several addresses: the others.
     pub copies: Vec<SocketAddr>,
     pub count: u64,
+    /// The sequence numbers of the first and the last packet.
+    pub sequences: RangeInclusive<u64>,
     /// The line that `wire dump` prints for the first packet.
     pub line: String,
     pub label: Label,
@@ -33,6 +41,8 @@ pub struct DrawnEvent {
     pub instances: Vec<(u64, u64)>,
     /// The processes whose traces show that they received it.
     pub receipts: Vec<Receipt>,
+    /// How many of its packets each process has missed.
+    pub losses: BTreeMap<SenderId, u64>,
     pub notes: Vec<Outcome>,
     /// Comments of traces: why it was refused, or what was dropped before it.
     pub remarks: Vec<String>,
@@ -44,18 +54,16 @@ pub struct Receipt {
     pub process: SenderId,
     /// When the first packet arrived.
     pub time_ns: i128,
-    pub count: u64,
 }
 
 /// What an event caused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
-    /// Votes for these instances, first and last, became a quorum.
-    Chosen(u64, u64),
-    /// The first 1a of a ballot: an election begins.
-    Asks(SenderId, Ballot),
-    /// The first packet of the leader of a ballot.
-    Leads(SenderId, Ballot),
+    /// A single decided instance may have its values.
+    Decided(Range, Option<Rc<Contents>>),
+    Election(SenderId, ElectionVerb, Ballot),
+    /// The words of an abandoned vote.
+    Abandoned(String),
     /// The first packet of a new incarnation.
     Restarted(SenderId),
 }
@@ -63,10 +71,14 @@ pub enum Outcome {
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Outcome::Chosen(first, last) if first == last => write!(f, "i{first} chosen"),
-            Outcome::Chosen(first, last) => write!(f, "i{first}\u{2013}i{last} chosen"),
-            Outcome::Asks(process, ballot) => write!(f, "{process} asks for {ballot}"),
-            Outcome::Leads(process, ballot) => write!(f, "{process} leads {ballot}"),
+            Outcome::Decided(instances, None) => write!(f, "decided {}", Instances(*instances)),
+            Outcome::Decided(instances, Some(contents)) => {
+                f.write_str(&shortened(&format!("decided {}: {contents}", Instances(*instances)), BRIEF_MAX))
+            }
+            Outcome::Abandoned(words) => f.write_str(words),
+            Outcome::Election(process, ElectionVerb::Leads, ballot) => write!(f, "{process} leads {ballot}"),
+            Outcome::Election(process, ElectionVerb::Resigns, _) => write!(f, "{process} resigns"),
+            Outcome::Election(process, _, ballot) => write!(f, "{process} asks for {ballot}"),
             Outcome::Restarted(process) => write!(f, "{process} started again"),
         }
     }
@@ -81,6 +93,8 @@ pub struct Label {
     numbers: Option<(&'static str, u64, u64)>,
     /// Whether the capture cut the packet.
     cut: bool,
+    /// In an explained picture: the verb of the first packet's step, and that step in a few words.
+    step: Option<(&'static str, String)>,
 }
 
 impl DrawnEvent {
@@ -93,32 +107,74 @@ impl DrawnEvent {
             destination: sighting.datagram.destination,
             copies: Vec::new(),
             count: 1,
+            sequences: outline.sequence..=outline.sequence,
             line: String::new(),
             label: Label::default(),
             instances: Vec::new(),
             receipts: Vec::new(),
+            losses: BTreeMap::new(),
             notes: Vec::new(),
             remarks: Vec::new(),
         };
         if let Part::Packet(packet) = &sighting.part {
-            event.line = shortened(&packet.to_string(), LINE_MAX);
             for range in instances(packet) {
                 add(&mut event.instances, (range.first, range.until.saturating_sub(1)));
             }
             event.label = Label::of(packet, &event.instances);
         } else {
-            let (captured, sent) = (outline.bytes.len(), outline.header.length);
-            event.line = format!("{outline} cut by the capture: {captured} of {sent} bytes");
             let instance = outline.front.proposal().map(|(instance, _)| instance);
             event.instances.extend(instance.map(|instance| (instance, instance)));
             let numbers = instance.map(|instance| ("i", instance, instance));
-            event.label = Label { words: String::new(), numbers, cut: true };
+            event.label = Label { numbers, cut: true, ..Label::default() };
         }
         event
     }
 
+    /// Adds the texts, which only the first packet of an event needs. With `steps` the label is one of them.
+    pub fn describe(&mut self, sighting: &Sighting, outline: &Outline, steps: &[Event]) {
+        let (captured, sent) = (outline.bytes.len(), outline.header.length);
+        self.line = match &sighting.part {
+            Part::Packet(packet) => shortened(&packet.to_string(), LINE_MAX),
+            _ => format!("{outline} cut by the capture: {captured} of {sent} bytes"),
+        };
+        if let Some(Event { step, .. }) = steps.iter().find(|step| step.receiver.is_some()).or(steps.first())
+        {
+            self.label.step = Some((step.verb(), shortened(&step.brief(), BRIEF_MAX)));
+            self.line = format!("{} {}\n{}", step.verb(), shortened(&step.to_string(), LINE_MAX), self.line);
+        }
+    }
+
+    /// Notes what the packet has caused.
+    pub fn note_steps(&mut self, steps: &[Event], is_explained: bool) {
+        for Event { step, .. } in steps.iter().filter(|step| step.is_first()) {
+            self.note(match *step {
+                Step::Decided { evidence: Evidence::Votes { is_repeat: true, .. }, .. } if !is_explained => {
+                    continue;
+                }
+                Step::Decided { instances, ref contents, .. } => {
+                    Outcome::Decided(instances, contents.clone().filter(|_| is_explained))
+                }
+                Step::Abandoned { .. } if is_explained => {
+                    Outcome::Abandoned(shortened(&step.brief(), BRIEF_MAX))
+                }
+                Step::Election { verb: verb @ ElectionVerb::Prepare, ballot, .. } if !is_explained => {
+                    Outcome::Election(self.sender, verb, ballot)
+                }
+                Step::Election {
+                    verb: verb @ (ElectionVerb::Leads | ElectionVerb::Resigns), ballot, ..
+                } => Outcome::Election(self.sender, verb, ballot),
+                _ => continue,
+            });
+        }
+    }
+
     /// The text beside the arrow.
     pub fn label(&self) -> String {
+        match &self.label.step {
+            Some((_, brief)) if self.count == 1 => return brief.clone(),
+            Some((verb, _)) => return format!("{verb} \u{d7}{}", self.count),
+            None => {}
+        }
         let mut text = self.kind.name().to_owned();
         if !self.label.words.is_empty() {
             text.push(' ');
@@ -146,6 +202,8 @@ impl DrawnEvent {
         self.first_ns = self.first_ns.min(later.first_ns);
         self.last_ns = self.last_ns.max(later.last_ns);
         self.count += later.count;
+        self.sequences = *self.sequences.start().min(later.sequences.start())
+            ..=*self.sequences.end().max(later.sequences.end());
         if self.label.words != later.label.words {
             self.label.words.clear();
         }
@@ -162,6 +220,9 @@ impl DrawnEvent {
         }
         for receipt in later.receipts {
             self.receive(receipt);
+        }
+        for (process, count) in later.losses {
+            *self.losses.entry(process).or_default() += count;
         }
         for copy in later.copies {
             self.copied(copy);
@@ -188,21 +249,22 @@ impl DrawnEvent {
     }
 
     pub fn receive(&mut self, receipt: Receipt) {
-        match self.receipts.iter_mut().find(|known| known.process == receipt.process) {
-            Some(known) => known.count += receipt.count,
-            None => self.receipts.push(receipt),
+        if self.receipts.iter().all(|known| known.process != receipt.process) {
+            self.receipts.push(receipt);
         }
     }
 
-    /// Adds a note. Chosen instances that follow each other share one.
-    pub fn note(&mut self, note: Outcome) {
-        if let Outcome::Chosen(from, to) = note {
+    /// Adds a note. Decided instances that follow each other share one.
+    fn note(&mut self, note: Outcome) {
+        if let Outcome::Decided(added, _) = note {
             for known in &mut self.notes {
-                if let Outcome::Chosen(first, last) = known
-                    && from <= last.saturating_add(1)
-                    && *first <= to.saturating_add(1)
+                if let Outcome::Decided(instances, _) = *known
+                    && added.first <= instances.until
+                    && instances.first <= added.until
                 {
-                    (*first, *last) = ((*first).min(from), (*last).max(to));
+                    let joined =
+                        Range::new(instances.first.min(added.first), instances.until.max(added.until));
+                    *known = Outcome::Decided(joined, None);
                     return;
                 }
             }
@@ -232,7 +294,7 @@ impl Label {
             Body::Phase1b(..) => None,
             _ => span(instances).map(|(first, last)| ("i", first, last)),
         };
-        Label { words, numbers, cut: false }
+        Label { words, numbers, ..Label::default() }
     }
 }
 

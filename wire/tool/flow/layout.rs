@@ -15,8 +15,9 @@ const BETWEEN_ROLES: f64 = 22.0;
 const AXIS: f64 = 96.0;
 /// The largest width of a character, px.
 pub const CHARACTER: f64 = 5.9;
-/// The width of the notes to the right of the last process, px.
+/// The least width of the notes to the right of the last process, and that of their bold characters, px.
 const RIGHT: f64 = 160.0;
+const NOTE_CHARACTER: f64 = 6.8;
 /// The least distance between two packets, and between two labels of one column, px.
 const STEP: f64 = 10.0;
 pub const LABEL_STEP: f64 = 12.0;
@@ -114,8 +115,10 @@ pub fn layout(gathered: &Gathered, top: f64) -> Diagram {
     }
     arrows(gathered, ways, &axis, &columns, &mut rows);
     let lowest = rows.iter().flat_map(|row| &row.arrows).map(|arrow| arrow.y).fold(y, f64::max);
+    let notes = gathered.events.iter().flat_map(|event| &event.notes);
+    let longest = notes.map(|note| note.to_string().chars().count()).max().unwrap_or(0);
     Diagram {
-        width: last + RIGHT,
+        width: last + RIGHT.max(30.0 + NOTE_CHARACTER * longest as f64),
         height: lowest.max(note_at) + 34.0,
         notes: last + 26.0,
         ticks: axis.ticks(scale),

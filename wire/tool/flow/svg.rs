@@ -4,6 +4,7 @@ use super::escape::Escaped;
 use super::event::{DrawnEvent, Outcome, shortened};
 use super::gather::{ArrivalEvidence, Gathered, Participant};
 use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, Row, layout, seconds, short};
+use crate::explain::ElectionVerb;
 use crate::text::TextBuffer;
 use std::collections::BTreeMap;
 use wire::{Kind, Role};
@@ -221,13 +222,22 @@ fn lines(to: &mut TextBuffer, all: &Gathered, layout: &Diagram, top: f64) {
             piece("unborn", next);
         }
         piece("life", bottom);
+        if let Some(y) = process.ended_ns.map(|ended| y_after(all, layout, ended)) {
+            write!(to, r#"<path class="end" d="M{:.0} {y:.1}h14"/>"#, x - 7.0);
+            writeln!(
+                to,
+                r#"<text class="remark" x="{:.0}" y="{:.1}">its trace ends</text>"#,
+                x + 10.0,
+                y + 3.5
+            );
+        }
     }
     let before =
         all.led_before.and_then(|leader| all.processes.iter().position(|process| process.id == leader));
-    let before = before.map(|column| (column, top + NAMES - 12.0));
+    let before = before.map(|column| (Some(column), top + NAMES - 12.0));
     let mut leads = before.into_iter().chain(leads(all, layout)).peekable();
     while let Some((column, y)) = leads.next() {
-        let until = leads.peek().map_or(bottom, |(_, y)| *y);
+        let (Some(column), until) = (column, leads.peek().map_or(bottom, |(_, y)| *y)) else { continue };
         // The lead ends when the process does.
         let absences = absences(all, layout, &all.processes[column]);
         let left = absences.into_iter().find(|(_, next)| *next > y).map(|(last, _)| last.max(y));
@@ -237,27 +247,43 @@ fn lines(to: &mut TextBuffer, all: &Gathered, layout: &Diagram, top: f64) {
     writeln!(to, "</g>")
 }
 
-/// The first and last y of each time between two incarnations of a process.
+/// The first and last y of each time between two incarnations of a process, and of the time after its end.
 fn absences(all: &Gathered, layout: &Diagram, process: &Participant) -> Vec<(f64, f64)> {
-    let y = |at: usize| layout.rows.get(at).map(|row| row.y);
-    let absence = |(last, next): &(i128, i128)| {
-        let until = all.events.partition_point(|event| event.first_ns <= *last);
-        let from = all.events.partition_point(|event| event.first_ns < *next);
-        let last = until.checked_sub(1).and_then(y).unwrap_or_default();
-        (last, y(from).unwrap_or(layout.height - 14.0))
+    let absence = |(last, next): (i128, i128)| {
+        let next = layout.rows.get(all.events.partition_point(|event| event.first_ns < next));
+        (y_after(all, layout, last), next.map_or(layout.height - 14.0, |row| row.y))
     };
-    process.absent_ns.iter().map(absence).collect()
+    process
+        .absent_ns
+        .iter()
+        .copied()
+        .chain(process.ended_ns.map(|ended| (ended, i128::MAX)))
+        .map(absence)
+        .collect()
 }
 
-/// The column and y of each change of leader.
-fn leads(all: &Gathered, layout: &Diagram) -> Vec<(usize, f64)> {
-    let mut leads = Vec::new();
-    for (event, row) in all.events.iter().zip(&layout.rows) {
-        if event.notes.iter().any(|note| matches!(note, Outcome::Leads(..))) {
-            leads.push((row.column, row.y));
-        }
-    }
-    leads
+/// A y just below the last event up to this time.
+fn y_after(all: &Gathered, layout: &Diagram, time_ns: i128) -> f64 {
+    let until = all.events.partition_point(|event| event.first_ns <= time_ns);
+    layout
+        .rows
+        .get(until.saturating_sub(1))
+        .map_or(0.0, |row| row.y + if until > 0 { 2.0 * LABEL_STEP } else { -LABEL_STEP })
+}
+
+/// The y of each change of leader, and the column of the new one. A resignation has none.
+fn leads(all: &Gathered, layout: &Diagram) -> Vec<(Option<usize>, f64)> {
+    let notes = all
+        .events
+        .iter()
+        .zip(&layout.rows)
+        .flat_map(|(event, row)| event.notes.iter().map(move |note| (note, row)));
+    let change = |(note, row): (&Outcome, &Row)| match note {
+        Outcome::Election(_, ElectionVerb::Leads, _) => Some((Some(row.column), row.y)),
+        Outcome::Election(_, ElectionVerb::Resigns, _) => Some((None, row.y)),
+        _ => None,
+    };
+    notes.filter_map(change).collect()
 }
 
 fn names(to: &mut TextBuffer, all: &Gathered, layout: &Diagram, top: f64) {
@@ -290,15 +316,14 @@ fn names(to: &mut TextBuffer, all: &Gathered, layout: &Diagram, top: f64) {
 /// The sentences of the legend.
 pub fn remarks(all: &Gathered) -> Vec<String> {
     let mut remarks = Vec::new();
-    let traced = all.traces.iter().filter(|trace| trace.process.is_some()).count();
-    let ways = if traced == 0 {
+    let ways = if !all.has_traces {
         "Dashed: who receives, and when, is inferred from who listens where; losses cannot be known from this capture."
     } else {
-        "Solid: the receiver's own trace shows the packet. Crossed out: it does not. Dashed: inferred from who listens where."
+        "Solid: the receiver's own trace shows the packet. Crossed out: it was lost. Dashed: inferred from who listens where."
     };
     remarks.push(ways.into());
     remarks.push(format!(
-        "Diamond: an instance is chosen by the votes of a majority (of {}), or an election begins or ends. Thick line: who leads; dotted: not started, or between two starts. Long gaps are cut short.",
+        "Diamond: a decision, which takes {} votes, or a change of the leader. Thick line: who leads. Dotted: not running, as far as is known. Long gaps are cut short.",
         all.quorum
     ));
     let mut rest = Vec::new();
@@ -320,7 +345,8 @@ pub fn remarks(all: &Gathered) -> Vec<String> {
 /// The colours in the picture, with their kinds.
 pub fn hues(all: &Gathered) -> BTreeMap<usize, String> {
     let mut hues = BTreeMap::new();
-    for event in &all.events {
+    // The labels of an explained picture need no legend.
+    for event in all.events.iter().filter(|_| !all.is_explained) {
         hues.entry(hue(event.kind)).or_insert_with(|| {
             let alike = Kind::ALL.into_iter().filter(|kind| hue(*kind) == hue(event.kind));
             alike.map(Kind::name).collect::<Vec<_>>().join(", ")

@@ -1,27 +1,31 @@
 //! What is drawn of small runs made by hand.
 
 use super::event::Outcome;
-use super::gather::{ArrivalEvidence, Gather, Gathered};
+use super::gather::{ArrivalEvidence, Gathered, gather};
 use super::*;
+use crate::capture::Direction;
 use crate::capture::samples::run::{ACCEPTORS, Calm, PROPOSERS, SampleRun, small};
-use crate::capture::{Capture, Direction};
+use crate::dump::SenderId;
+use crate::explain::tests::inputs;
 use wire::Role;
 use wire::pcapng;
 
-fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
-    let input = |file| CaptureInput { name: "a".into(), stream: Box::new(Capture::new(file)) };
-    files.iter().map(|file| input(&file[..])).collect()
+fn options(format: PictureFormat, title: &str) -> FlowOptions {
+    FlowOptions {
+        filter: Filter::default(),
+        is_explained: false,
+        format,
+        events_max: 1000,
+        title: title.into(),
+    }
 }
 
-fn gathered(files: &[Vec<u8>], traces: Vec<Option<SenderId>>, events_max: usize) -> Gathered {
-    let mut gather = Gather::new(traces, events_max);
-    crate::sighting::each(inputs(files), &Filter::default(), &mut Calm, |sighting| gather.see(&sighting));
-    gather.finish()
+fn gathered(files: &[Vec<u8>], events_max: usize) -> Gathered {
+    gather(inputs(files), &FlowOptions { events_max, ..options(PictureFormat::Svg, "") }, &mut Calm).0
 }
 
 fn drawn(files: &[Vec<u8>], format: PictureFormat, title: &str) -> String {
-    let options = FlowOptions { filter: Filter::default(), format, events_max: 1000, title: title.into() };
-    flow(inputs(files), vec![None; files.len()], &options, &mut Calm).0
+    flow(inputs(files), &options(format, title), &mut Calm).0
 }
 
 const A2: SenderId = SenderId { role: Role::Acceptor, id: 2 };
@@ -42,15 +46,16 @@ fn a_proposal_goes_to_all_who_listen_and_votes_choose_it() {
     }
     run.decide(1000, 0, b"value\n");
     run.decide(2000, 1, b"value\n");
-    let all = gathered(&[run.whole()], vec![None], 1000);
+    let all = gathered(&[run.whole()], 1000);
     let to = |label| ways(&all, label).into_iter().map(|(who, _)| who).collect::<Vec<_>>().join(" ");
     assert_eq!(to("2a i1"), "A1 A2 A3 L1");
     assert_eq!(to("submit #1"), "P1");
     assert_eq!(to("ack C1 <2"), "C1");
     let notes: Vec<String> =
         all.events.iter().flat_map(|event| &event.notes).map(|note| format!("{note}")).collect();
-    assert_eq!(notes, ["P1 asks for 1.P1", "P1 leads 1.P1", "i0 chosen", "i1 chosen"]);
-    let chosen = all.events.iter().find(|event| event.notes.contains(&Outcome::Chosen(1, 1)));
+    assert_eq!(notes, ["P1 asks for 1.P1", "P1 leads 1.P1", "decided instance 0", "decided instance 1"]);
+    let chosen =
+        all.events.iter().find(|event| event.notes.contains(&Outcome::Decided(wire::Range::new(1, 2), None)));
     assert_eq!(chosen.map(|event| event.sender), Some(A2), "the second of three votes is a majority");
 }
 
@@ -61,14 +66,14 @@ fn a_client_that_greets_the_proposers_does_not_listen_to_their_group() {
     run.hello(10, (Role::Proposer, 1));
     run.decide(1000, 0, b"value\n");
     assert_eq!(
-        ways(&gathered(&[run.whole()], vec![None], 1000), "submit #0"),
+        ways(&gathered(&[run.whole()], 1000), "submit #0"),
         [("P1".into(), ArrivalEvidence::Inferred)]
     );
 }
 
 #[test]
 fn nobody_hears_what_was_sent_before_his_start() {
-    let all = gathered(&[small(1).whole()], vec![None], 1000);
+    let all = gathered(&[small(1).whole()], 1000);
     assert_eq!(
         ways(&all, "hello").iter().map(|(who, _)| &who[..]).collect::<Vec<_>>().join(" "),
         "P1 P1 A1 P1 A1 A2 P1"
@@ -82,7 +87,7 @@ fn nobody_hears_anything_between_his_last_word_and_his_next_start() {
     run.starts = 1;
     run.hello(200, (Role::Proposer, 1));
     run.hello(300, (Role::Acceptor, 3));
-    let all = gathered(&[run.whole()], vec![None], 1000);
+    let all = gathered(&[run.whole()], 1000);
     let heard = |us: i128| {
         let event = all.events.iter().find(|event| event.first_ns == us * 1000).expect("it is there");
         let receivers = all.receivers(event).unwrap_or_default();
@@ -98,10 +103,9 @@ fn nobody_hears_anything_between_his_last_word_and_his_next_start() {
 
 #[test]
 fn filters_leave_lines_and_receivers_as_they_are() {
-    let mut gather = Gather::new(vec![None], 1000);
     let filter = Filter { kinds: vec![wire::Kind::Phase2a], since_ns: Some(1_500_000), ..Filter::default() };
-    crate::sighting::each(inputs(&[small(3).whole()]), &filter, &mut Calm, |sighting| gather.see(&sighting));
-    let all = gather.finish();
+    let options = FlowOptions { filter, ..options(PictureFormat::Svg, "") };
+    let (all, _) = gather(inputs(&[small(3).whole()]), &options, &mut Calm);
     assert_eq!((all.processes.len(), all.events.len()), (6, 2), "two 2a come after that time");
     assert_eq!(ways(&all, "2a i2").len(), 4);
     assert_eq!(all.led_before.map(|process| process.to_string()).as_deref(), Some("P1"));
@@ -109,16 +113,20 @@ fn filters_leave_lines_and_receivers_as_they_are() {
 
 #[test]
 fn the_trace_of_a_receiver_shows_when_it_came_and_what_was_lost() {
-    let run = small(3);
+    let mut run = small(3);
+    (1..5).for_each(|tenths| run.hello(tenths * 110_000, (Role::Acceptor, 1)));
     let of = |label: &str| {
-        let all = gathered(&[run.whole()], vec![None], 1000);
+        let all = gathered(&[run.whole()], 1000);
         all.events.iter().position(|event| event.label() == label).expect("it is there")
     };
     let lost = of("2a i1");
     // What A2 itself sends stands in its trace at the same time; the rest comes 5 us later, but for
     // one.
     let trace = run.pcap(5, usize::MAX, |at| at != lost);
-    let all = gathered(&[run.whole(), trace], vec![None, Some(A2)], 1000);
+    let files = [run.whole(), trace];
+    let mut named = inputs(&files);
+    named[1].name = "A2.pcap".into();
+    let (all, _) = gather(named, &options(PictureFormat::Svg, ""), &mut Calm);
     let way = |label| ways(&all, label).into_iter().find(|(who, _)| who == "A2").map(|(_, way)| way);
     assert_eq!(way("2a i0"), Some(ArrivalEvidence::Seen(1_015_000)));
     assert_eq!(way("2a i1"), Some(ArrivalEvidence::Lost(1)));
@@ -151,7 +159,7 @@ fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
         let comment = if at == 13 { "the kernel dropped <3> datagrams" } else { "" };
         pcapng::packet(&mut trace, &passage, &ip[28..], 96, comment);
     }
-    let all = gathered(&[run.whole(), trace.clone()], vec![None, None], 1000);
+    let all = gathered(&[run.whole(), trace.clone()], 1000);
     assert_eq!(
         ways(&all, "2a i0").into_iter().find(|(who, _)| who == "A2"),
         Some(("A2".into(), ArrivalEvidence::Seen(1_015_000)))
@@ -159,7 +167,7 @@ fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
     let mut text = TextBuffer::default();
     svg::picture(&mut text, &all, "a trace", true);
     assert!(text.0.contains("A2: the kernel dropped &lt;3&gt; datagrams"), "{}", text.0);
-    let alone = gathered(&[trace], vec![None], 1000);
+    let alone = gathered(&[trace], 1000);
     assert!(
         alone.events.iter().any(|event| event.label() == "2a i1 (cut)"),
         "long packets are cut in a trace"
@@ -169,8 +177,8 @@ fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
 #[test]
 fn a_packet_sighted_twice_is_drawn_once() {
     let file = small(3).whole();
-    let once = gathered(std::slice::from_ref(&file), vec![None], 1000);
-    let twice = gathered(&[file.clone(), file], vec![None, None], 1000);
+    let once = gathered(std::slice::from_ref(&file), 1000);
+    let twice = gathered(&[file.clone(), file], 1000);
     assert_eq!((once.packets, once.events.len()), (twice.packets, twice.events.len()));
 }
 
@@ -186,7 +194,7 @@ fn copies_to_several_addresses_are_one_packet_that_all_of_them_hear() {
         copy[22..24].copy_from_slice(&(40_000 + 100 * Role::Acceptor as u16 + acceptor).to_be_bytes());
         run.datagrams.push((us + u32::from(acceptor), copy));
     }
-    let all = gathered(&[run.whole()], vec![None], 1000);
+    let all = gathered(&[run.whole()], 1000);
     assert_eq!(all.events.len(), first_copy + 1);
     let heard: Vec<String> = ways(&all, "2a i0").into_iter().map(|(who, _)| who).collect();
     assert_eq!(heard, ["A1", "A2", "A3"]);
@@ -194,7 +202,7 @@ fn copies_to_several_addresses_are_one_packet_that_all_of_them_hear() {
 
 #[test]
 fn of_many_packets_those_alike_are_drawn_as_one() {
-    let all = gathered(&[small(500).whole()], vec![None], 100);
+    let all = gathered(&[small(500).whole()], 100);
     assert!(all.events.len() <= 100, "{}", all.events.len());
     assert_eq!(all.events.iter().map(|event| event.count).sum::<u64>(), all.packets);
     assert_eq!((all.packets, all.left_out), (6 + 500 * 6, 0));
@@ -204,7 +212,7 @@ fn of_many_packets_those_alike_are_drawn_as_one() {
         "{labels:?}"
     );
     let chosen = all.events.iter().flat_map(|event| &event.notes).map(|note| match note {
-        Outcome::Chosen(first, last) => last - first + 1,
+        Outcome::Decided(instances, _) => instances.len(),
         _ => 0,
     });
     assert_eq!(chosen.sum::<u64>(), 500, "no decision is forgotten");
@@ -237,7 +245,7 @@ fn labels_of_one_column_do_not_overlap_and_time_runs_down() {
         run.propose(30_000, 1, number, b"x\n");
     }
     run.propose(60_000_000, 1, 200, b"x\n");
-    let all = gathered(&[run.whole()], vec![None], 1000);
+    let all = gathered(&[run.whole()], 1000);
     let layout = layout::layout(&all, 0.0);
     for (at, row) in layout.rows.iter().enumerate() {
         if let Some(next) = layout.rows[at + 1..].iter().find(|next| next.column == row.column) {
@@ -256,7 +264,7 @@ fn labels_of_one_column_do_not_overlap_and_time_runs_down() {
 #[test]
 fn a_packet_that_was_cut_is_drawn_with_what_its_header_says() {
     let run = small(1);
-    let all = gathered(&[run.pcap(0, 28 + 44, |_| true)], vec![None], 1000);
+    let all = gathered(&[run.pcap(0, 28 + 44, |_| true)], 1000);
     assert!(all.events.iter().any(|event| event.label() == "2a (cut)"));
     assert!(
         all.events.iter().any(|event| event.line.starts_with("P1 2a in packet 1 cut by the capture: 44 of "))
@@ -267,7 +275,7 @@ fn a_packet_that_was_cut_is_drawn_with_what_its_header_says() {
 fn what_goes_to_an_unknown_address_goes_nowhere() {
     let mut run = SampleRun::default();
     run.send(0, (Role::Learner, 1), 0, ACCEPTORS, &wire::Hello { answered: 0.into() }, &[]);
-    let all = gathered(&[run.whole()], vec![None], 10);
+    let all = gathered(&[run.whole()], 10);
     assert_eq!(all.receivers(&all.events[0]), Some(vec![]), "its group, as far as is known");
     let text = drawn(&[small(0).pcap(0, usize::MAX, |_| false)], PictureFormat::Html, "empty");
     assert!(text.contains("</html>"), "nothing to draw is a page, too");

@@ -1,9 +1,9 @@
 //! Counts packets by sender and kind, and finds out which of them each capture lacks.
 
-use super::window::{Novelty, SequenceWindow};
 use crate::dump::SenderId;
 use crate::outline::{Outline, Part};
 use crate::sighting::Sighting;
+use crate::window::{Novelty, SequenceWindow};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use wire::{Body, Bundle, Kind, Packet, RangeRecord};

@@ -42,7 +42,7 @@ pub fn json(stat: &Stat) -> String {
     for spread in hops.sizes().into_iter().chain(hops.times()) {
         tell_spread(&mut object, spread);
     }
-    object.number("quorum", hops.quorum_size() as u64);
+    object.number("quorum", stat.quorum as u64);
     object.number("instances_chosen", hops.chosen);
     object.number("instances_chosen_without_2a", hops.chosen_unseen);
     object.number("values_chosen", hops.values);

@@ -164,7 +164,7 @@ fn over_time(stat: &Stat) -> String {
     writeln!(text, "over time: a column is {}", short(packets.piece_ns() as u64));
     writeln!(text, "packets  |{}|  at most {}", packets.line(), most(packets.counts()));
     writeln!(text, "values   |{}|  at most {}", values.line(), most(values.counts()));
-    let quorum = hops.quorum_size();
+    let quorum = stat.quorum;
     let values = match (hops.values, hops.chosen_unseen) {
         (count, 0) => format!("{} value{}", number(count), plural(count)),
         (0, _) => "an unknown number of values".into(),

@@ -87,11 +87,13 @@ fn counted_and_drawn(bytes: &[u8], packets: u64) {
     }
     assert!(balanced(stat::json(&counted).trim_end()));
 
-    let traces = [wire::Role::Acceptor, wire::Role::Learner].map(|role| Some(SenderId { role, id: 1 }));
+    let traces = || ["A1", "L1"].map(|name| CaptureInput { name: name.into(), ..input(bytes) }).into();
     let filters = [Filter::default(), Filter { kinds: vec![Kind::Phase2b], ..Filter::default() }];
     for (format, filter) in [PictureFormat::Svg, PictureFormat::Html].into_iter().zip(filters) {
-        let options = FlowOptions { filter, format, events_max: 16, title: "a <script> \"name\"".into() };
-        let (text, summary) = flow(inputs(bytes), traces.into(), &options, &mut heard);
+        let is_explained = bytes.len().is_multiple_of(2);
+        let options =
+            FlowOptions { filter, is_explained, format, events_max: 16, title: "a <script> \"name\"".into() };
+        let (text, summary) = flow(traces(), &options, &mut heard);
         assert!(
             summary.events <= 16 && summary.packets + summary.left_out <= 2 * packets + bytes.len() as u64
         );

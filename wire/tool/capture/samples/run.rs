@@ -89,11 +89,11 @@ impl SampleRun {
             decided_until: 0.into(),
             complete_until: 0.into(),
             room: Room { read_until: 0.into(), space: 425_984.into(), drops: 0.into() },
-            life: 9.into(),
+            life: (10 + u64::from(acceptor)).into(),
             lives: 3.into(),
             heard_until: [0; 6],
         };
-        let lives = [9u64, 9, 9].map(zerocopy::byteorder::big_endian::U64::new);
+        let lives = [11u64, 12, 13].map(zerocopy::byteorder::big_endian::U64::new);
         let record = RangeRecord::new(range);
         let tail = [lives.as_bytes(), record.as_bytes()];
         self.send(us, (Role::Acceptor, acceptor), 0, LEARNERS, &body, &tail);

@@ -1,14 +1,14 @@
 //! Requests for instances, and their answers.
 
 use super::{Interpreter, Message, only};
-use crate::explain::lines::Receiver;
+use crate::explain::event::Receiver;
 use crate::explain::step::Step;
 use wire::{Ballot, Batch, Checkpoint, Fetch, Kind, Range, RangeRecord, Role, flags};
 
 impl Interpreter<'_> {
-    pub(super) fn catch_up(&mut self, message: &Message, ranges: &[RangeRecord]) -> bool {
+    pub(super) fn catch_up(&mut self, message: &Message, ranges: &[RangeRecord]) {
         let receiver = Receiver::Group(Role::Proposer);
-        match message.is_comparison() {
+        match self.is_comparison() {
             true => self.request(
                 message,
                 receiver,
@@ -20,7 +20,7 @@ impl Interpreter<'_> {
         }
     }
 
-    pub(super) fn fetch(&mut self, message: &Message, body: &Fetch, ranges: &[RangeRecord]) -> bool {
+    pub(super) fn fetch(&mut self, message: &Message, body: &Fetch, ranges: &[RangeRecord]) {
         let remark = match self.receiver(body.to(), Role::Learner) {
             Receiver::One(process) if process == message.sender() => String::new(),
             Receiver::One(process) => format!(" for {process}"),
@@ -37,26 +37,21 @@ impl Interpreter<'_> {
         ranges: &[RangeRecord],
         verb: &'static str,
         remark: &str,
-    ) -> bool {
+    ) {
         let asked: Vec<Range> = RangeRecord::all(ranges).collect();
-        let [instances, rest @ ..] = asked.as_slice() else { return false };
-        self.lines.add_once((message.origin(), verb, &asked, remark), message.sending, || {
+        let unwanted = asked.iter().take_while(|range| !self.filter.wants_any(**range)).count();
+        let [instances, rest @ ..] = &asked[unwanted..] else { return };
+        self.report_once((message.origin(), verb, &asked, remark), message.sending, |_| {
             let remark = match rest.iter().fold(0, |sum: u64, range| sum.saturating_add(range.len())) {
                 0 => remark.to_owned(),
                 more => format!(", and {more} later{remark}"),
             };
-            message.line(receiver, Step::Request { verb, instances: *instances, remark })
-        })
+            message.event(receiver, Step::Request { verb, instances: *instances, remark })
+        });
     }
 
     /// A batch for a process that has asked for it.
-    pub(super) fn batch(
-        &mut self,
-        message: &Message,
-        instance: u64,
-        ballot: Ballot,
-        batch: Option<Batch>,
-    ) -> bool {
+    pub(super) fn repair(&mut self, message: &Message, instance: u64, ballot: Ballot, batch: Option<Batch>) {
         let is_decided = message.outline.header.flags & flags::DECIDED != 0;
         let batch = self.read_batch(instance, ballot, batch);
         let contents = batch.contents.clone();
@@ -67,15 +62,15 @@ impl Interpreter<'_> {
         let receiver = self.receiver(message.destination, Role::Learner);
         // Without multicast, the proposers get a copy of whatever goes to the learners' group.
         let is_for_proposer = matches!(receiver, Receiver::One(process) if process.role == Role::Proposer);
-        if is_decided && is_for_proposer && message.cause.is_none() {
-            return false;
+        if is_decided && is_for_proposer && self.cause.is_none() {
+            return;
         }
         // The same answer to the same group is no retry if another process has asked.
-        let cause = message.cause.map(|request| (request.from, request.is_comparison));
+        let cause = self.cause.map(|request| (request.from, request.is_comparison));
         let identity = (message.origin(), message.destination, instance, ballot, is_decided, cause);
-        self.lines.add_once(identity, message.sending, || {
+        self.report_once(identity, message.sending, |this| {
             let statement = |verb, text| Step::Statement { verb, kind: Kind::Repair, text };
-            let step = match (is_decided, message.is_comparison()) {
+            let step = match (is_decided, this.is_comparison()) {
                 (true, false) => Step::Learn { instances: only(instance), contents },
                 (true, true) => statement("compare", format!("instance {instance}: {contents}")),
                 (false, _) => statement(
@@ -83,15 +78,15 @@ impl Interpreter<'_> {
                     format!("instance {instance}, accepted in ballot {ballot}: {contents}"),
                 ),
             };
-            message.line(receiver, step)
-        })
+            message.event(receiver, step)
+        });
     }
 
-    pub(super) fn trimmed(&mut self, message: &Message, body: &Checkpoint) -> bool {
+    pub(super) fn trimmed(&mut self, message: &Message, body: &Checkpoint) {
         let (kept_from, receiver) = (body.kept_from.get(), self.receiver(message.destination, Role::Learner));
-        self.lines.add_once((message.origin(), message.destination, kept_from), message.sending, || {
+        self.report_once((message.origin(), message.destination, kept_from), message.sending, |_| {
             let text = format!("everything below instance {kept_from}");
-            message.line(receiver, Step::Statement { verb: "trimmed", kind: Kind::Checkpoint, text })
-        })
+            message.event(receiver, Step::Statement { verb: "trimmed", kind: Kind::Checkpoint, text })
+        });
     }
 }

@@ -2,29 +2,22 @@
 
 use super::{Interpreter, Message, only, owner};
 use crate::dump::SenderId;
-use crate::explain::lines::{Line, Receiver};
+use crate::explain::event::{Event, Receiver};
 use crate::explain::log::{VoteEffect, Votes};
 use crate::explain::step::{Decision, Evidence, Step};
 use wire::{Ballot, Batch, Kind, Phase2b, Range, RangeRecord, Role};
 use zerocopy::byteorder::big_endian::U64;
 
 impl Interpreter<'_> {
-    pub(super) fn accept(
-        &mut self,
-        message: &Message,
-        instance: u64,
-        ballot: Ballot,
-        batch: Option<Batch>,
-    ) -> bool {
+    pub(super) fn accept(&mut self, message: &Message, instance: u64, ballot: Ballot, batch: Option<Batch>) {
         let batch = self.read_batch(instance, ballot, batch);
         let contents = batch.contents.clone();
         self.log.propose(instance, ballot, batch);
-        let log = &self.log;
-        self.lines.add_once((Kind::Phase2a as u8, log.id, instance, ballot), message.sending, || {
-            let earlier = log.earlier_vote(instance, ballot).map(Box::new);
+        self.report_once((Kind::Phase2a as u8, self.log.id, instance, ballot), message.sending, |this| {
+            let earlier = this.log.earlier_vote(instance, ballot).map(Box::new);
             let step = Step::Accept { instances: only(instance), ballot, contents, earlier };
-            message.line(Receiver::Group(Role::Acceptor), step)
-        })
+            message.event(Receiver::Group(Role::Acceptor), step)
+        });
     }
 
     pub(super) fn accepted(
@@ -33,10 +26,10 @@ impl Interpreter<'_> {
         body: &Phase2b,
         lives: &[U64],
         ranges: &[RangeRecord],
-    ) -> bool {
+    ) {
         let (sender, ballot) = (message.outline.sender, body.ballot.get());
         let stance = (!ranges.is_empty()).then(|| self.log.stances.note(sender, body.life.get(), lives));
-        let Some(stance) = stance.flatten() else { return false };
+        let Some(stance) = stance.flatten() else { return };
         let votes = Votes { stance, ballot, ranges: RangeRecord::all(ranges).collect() };
         let (mut accepted, mut decisions) = (Vec::<Range>::new(), Vec::new());
         for effect in self.log.vote(sender.id, votes) {
@@ -53,29 +46,28 @@ impl Interpreter<'_> {
             group @ Receiver::Group(_) => group,
             _ => owner(ballot),
         };
-        let mut is_shown = !accepted.is_empty();
         for instances in accepted {
             let last = self.log.batch(instances.until - 1, ballot);
             let is_open = last.is_some_and(|batch| batch.contents.is_open);
-            self.lines.add(message.line(receiver, Step::Accepted { instances, ballot, is_open }));
+            let is_hidden =
+                (instances.first..instances.until).all(|instance| self.hides_proposal(instance, ballot));
+            self.report(Event {
+                is_hidden,
+                ..message.event(receiver, Step::Accepted { instances, ballot, is_open })
+            });
         }
-        for decision in decisions {
-            is_shown |= self.decide(message, decision);
-        }
-        is_shown
+        decisions.into_iter().for_each(|decision| self.decide(message, decision));
     }
 
     /// The leader of this ballot says that every instance below `until` is decided.
-    pub(super) fn watermark(&mut self, message: &Message, ballot: Ballot, until: u64) -> bool {
+    pub(super) fn watermark(&mut self, message: &Message, ballot: Ballot, until: u64) {
         self.log.horizon = self.log.horizon.max(until);
-        let mut is_shown = false;
         while let Some(decision) = self.log.decide_below(ballot, until) {
-            is_shown |= self.decide(message, decision);
+            self.decide(message, decision);
         }
-        is_shown
     }
 
-    fn decide(&mut self, message: &Message, Decision { instance, ballot, evidence }: Decision) -> bool {
+    fn decide(&mut self, message: &Message, Decision { instance, ballot, evidence }: Decision) {
         let is_wanted = match &evidence {
             Evidence::Votes { majority, .. } => self.wants(
                 message,
@@ -87,10 +79,13 @@ impl Interpreter<'_> {
         };
         if is_wanted {
             let contents = self.log.batch(instance, ballot).map(|batch| batch.contents.clone());
-            let step = Step::Decided { instances: only(instance), evidence, contents };
-            self.lines.add(Line::new(message.sending.time_ns, message.log, step));
+            let is_repeat = matches!(evidence, Evidence::Votes { is_repeat: true, .. });
+            let event = |step| Event::new(message.sending.time_ns, message.log, step);
+            self.report(event(Step::Decided { instances: only(instance), ballot, evidence, contents }));
+            if !is_repeat {
+                self.log.abandoned(instance, ballot).into_iter().for_each(|step| self.report(event(step)));
+            }
         }
-        is_wanted
     }
 
     /// Whether the filter asks for a vote or a decision that these senders' packets show. Such packets name

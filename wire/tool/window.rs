@@ -31,9 +31,24 @@ impl SequenceWindow {
         SequenceWindow { incarnation, bits, span: None, seen: 0, missing: 0, spanned: 0 }
     }
 
+    /// What [`SequenceWindow::see`] would return.
+    pub fn novelty(&self, incarnation: u64, number: u64) -> Novelty {
+        let high = self.span.map(|(_, high)| high);
+        if (incarnation, Some(number)) > (self.incarnation, high) {
+            Novelty::New
+        } else if incarnation < self.incarnation || Some(number.saturating_add(REACH)) <= high {
+            Novelty::Old
+        } else if self.bits[word(number)] & bit(number) == 0 {
+            Novelty::New
+        } else {
+            Novelty::Again
+        }
+    }
+
     pub fn see(&mut self, incarnation: u64, number: u64) -> Novelty {
-        if incarnation < self.incarnation {
-            return Novelty::Old;
+        let novelty = self.novelty(incarnation, number);
+        if novelty != Novelty::New {
+            return novelty;
         }
         if incarnation > self.incarnation {
             (self.missing, self.spanned) = (self.missing(), self.spanned());
@@ -41,9 +56,6 @@ impl SequenceWindow {
             (self.incarnation, self.span, self.seen) = (incarnation, None, 0);
         }
         let (low, high) = self.span.unwrap_or((number, number));
-        if number.saturating_add(REACH) <= high {
-            return Novelty::Old;
-        }
         if number > high {
             if number - high >= REACH {
                 self.bits.fill(0);
@@ -52,9 +64,6 @@ impl SequenceWindow {
             }
         }
         self.span = Some((low.min(number), high.max(number)));
-        if self.bits[word(number)] & bit(number) != 0 {
-            return Novelty::Again;
-        }
         self.bits[word(number)] |= bit(number);
         self.seen += 1;
         Novelty::New

@@ -1,0 +1,314 @@
+//! Follows the traces of processes, to find the packets that did not arrive, and where a trace ends.
+//!
+//! A packet is lost at a process if some capture shows it on its way to an address at which that process
+//! receives, and the process's trace goes on without it. A packet may also be late, because the network
+//! reorders it or the process is paused. So the trace must go on for a while before the packet counts as lost.
+
+use super::step::SentPacket;
+use crate::capture::{Direction, omits_packets};
+use crate::dump::SenderId;
+use crate::outline::Outline;
+use crate::sighting::Sighting;
+use crate::window::{Novelty, SequenceWindow};
+use std::collections::{BTreeMap, VecDeque};
+use std::net::SocketAddr;
+use std::path::Path;
+use wire::Role;
+
+/// How long a packet may take after a later one of its sender has arrived at the same address, ns.
+const REORDERING_NS: i128 = 100_000_000;
+/// How long it may take if none has, ns.
+const FLIGHT_NS: i128 = 2_000_000_000;
+/// A process that wakes from a pause has read its sockets after this time, ns.
+const DRAIN_NS: i128 = 100_000_000;
+/// The end of a trace is news once another capture has gone on for this long, ns.
+const END_NS: i128 = 1_000_000_000;
+/// Beyond these numbers of traces, and of addresses, senders and packets for each, losses go unnoticed.
+const TRACES_MAX: usize = 64;
+const ADDRESSES_MAX: usize = 32;
+const SENDERS_MAX: usize = 256;
+const AWAITED_MAX: usize = 1 << 13;
+
+/// The process that has written a trace.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Owner {
+    Process(SenderId),
+    /// An acceptor and a proposer.
+    Node(u16),
+}
+
+/// What the traces reveal.
+pub enum Finding {
+    Lost(SentPacket, Owner, SocketAddr),
+    /// `horizon` is the number of decided instances at that time.
+    End {
+        owner: Owner,
+        time_ns: i128,
+        horizon: u64,
+    },
+}
+
+pub struct Traces {
+    /// By file: the process after which it is named.
+    named: Vec<Option<Owner>>,
+    traces: Vec<Trace>,
+    /// The packets that are awaited already, by sender and destination.
+    sent: BTreeMap<(SenderId, SocketAddr), SequenceWindow>,
+    /// How many of the files that have ended are known.
+    ended: usize,
+}
+
+struct Trace {
+    file: usize,
+    owner: Owner,
+    incarnation: Option<u64>,
+    last_ns: i128,
+    /// The time of a recent packet. [`DRAIN_NS`] later, the trace has all that had arrived by then.
+    mark_ns: i128,
+    /// The horizon at its end, once it has ended.
+    end: Option<u64>,
+    /// Where the process is seen to receive.
+    addresses: Vec<SocketAddr>,
+    links: BTreeMap<SenderId, Link>,
+    /// Awaited packets that a later one has overtaken, with the time of that.
+    overtaken: VecDeque<(i128, SocketAddr, SentPacket)>,
+}
+
+/// The packets of one sender to the owner of a trace.
+struct Link {
+    heard: SequenceWindow,
+    /// The incarnation and sequence number of the first one in the trace.
+    first: Option<(u64, u64)>,
+    paths: Vec<Flight>,
+}
+
+/// The packets that are on their way to one address, oldest first.
+struct Flight {
+    destination: SocketAddr,
+    packets: VecDeque<SentPacket>,
+    /// When a still older packet last arrived. The way is slow then, or the clocks differ.
+    lagged_ns: i128,
+}
+
+impl Owner {
+    /// Reads the name in a trace, such as `A2` or `N1`.
+    fn read(name: &str) -> Option<Owner> {
+        match name.strip_prefix(['N', 'n']) {
+            Some(id) => id.parse().ok().map(Owner::Node),
+            None => SenderId::read(name).map(Owner::Process),
+        }
+    }
+
+    /// The process after which a file is named, as in `A2.pcap` or `learner-1.pcap`.
+    fn of_file(path: &str) -> Option<Owner> {
+        let stem = Path::new(path).file_name()?.to_str()?.split('.').next()?.to_ascii_lowercase();
+        let digits =
+            stem.trim_start_matches(|letter: char| letter.is_ascii_lowercase() || "-_".contains(letter));
+        let role = stem[..stem.len() - digits.len()].trim_end_matches(['-', '_']);
+        let known = Role::ALL.into_iter().find(|known| role == known.name());
+        Owner::read(&format!("{}{digits}", known.map_or(role.to_owned(), |known| known.letter().to_string())))
+    }
+
+    /// The process itself, or this role of the node.
+    pub fn process(self, role: Role) -> SenderId {
+        match self {
+            Owner::Process(process) => process,
+            Owner::Node(id) => SenderId { role, id },
+        }
+    }
+}
+
+impl Traces {
+    pub fn new<'a>(files: impl Iterator<Item = &'a str>) -> Traces {
+        Traces {
+            named: files.map(Owner::of_file).collect(),
+            traces: Vec::new(),
+            sent: BTreeMap::new(),
+            ended: 0,
+        }
+    }
+
+    /// One capture alone shows no loss.
+    pub fn are_comparable(&self) -> bool {
+        self.named.len() > 1
+    }
+
+    /// The process whose trace has this packet.
+    pub fn owner(&self, sighting: &Sighting) -> Option<Owner> {
+        sighting.datagram.note.process.as_deref().and_then(Owner::read).or(self.named[sighting.file])
+    }
+
+    /// Notes that a capture has this packet. It must see all packets.
+    pub fn see(&mut self, sighting: &Sighting, horizon: u64, found: &mut Vec<Finding>) {
+        self.find_ends(sighting, horizon, found);
+        let Some(owner) = self.owner(sighting) else { return };
+        let (file, time_ns) = (sighting.file, sighting.time_ns);
+        let known = self.traces.iter().position(|trace| (trace.file, trace.owner) == (file, owner));
+        let at = known.unwrap_or(self.traces.len());
+        if known.is_none() && at < TRACES_MAX {
+            self.traces.push(Trace::new(file, owner, time_ns));
+        }
+        if let Some(trace) = self.traces.get_mut(at) {
+            trace.see(sighting, found);
+        }
+    }
+
+    /// Expects a packet in the trace of each process that receives at its destination.
+    pub fn expect(&mut self, packet: SentPacket, destination: SocketAddr) {
+        let (path, (incarnation, sequence)) = ((SenderId::from(packet.sender), destination), packet.number());
+        if self.traces.is_empty()
+            || self.sent.len() == TRACES_MAX * TRACES_MAX && !self.sent.contains_key(&path)
+        {
+            return;
+        }
+        let sent = self.sent.entry(path).or_insert_with(|| SequenceWindow::new(incarnation));
+        if sent.see(incarnation, sequence) == Novelty::New {
+            let listens = |trace: &&mut Trace| trace.end.is_none() && trace.addresses.contains(&destination);
+            self.traces.iter_mut().filter(listens).for_each(|trace| trace.expect(packet, destination));
+        }
+    }
+
+    fn find_ends(&mut self, sighting: &Sighting, horizon: u64, found: &mut Vec<Finding>) {
+        for file in &sighting.ended[self.ended..] {
+            self.traces
+                .iter_mut()
+                .filter(|trace| trace.file == *file)
+                .for_each(|trace| trace.end = Some(horizon));
+        }
+        self.ended = sighting.ended.len();
+        let is_past = |trace: &Trace| trace.end.is_some() && trace.last_ns + END_NS <= sighting.time_ns;
+        while let Some(at) = self.traces.iter().position(is_past) {
+            let Trace { owner, incarnation, last_ns: time_ns, end, .. } = self.traces.remove(at);
+            // A rotated trace goes on in the next file.
+            if !self.traces.iter().any(|other| (other.owner, other.incarnation) == (owner, incarnation)) {
+                found.extend(end.map(|horizon| Finding::End { owner, time_ns, horizon }));
+            }
+        }
+    }
+}
+
+impl Trace {
+    fn new(file: usize, owner: Owner, time_ns: i128) -> Trace {
+        let (addresses, links, overtaken) = Default::default();
+        let (last_ns, mark_ns) = (time_ns, time_ns);
+        Trace { file, owner, incarnation: None, last_ns, mark_ns, end: None, addresses, links, overtaken }
+    }
+
+    fn see(&mut self, sighting: &Sighting, found: &mut Vec<Finding>) {
+        let (datagram, time_ns) = (sighting.datagram, sighting.time_ns);
+        let own = sighting.outline.map(|outline| outline.sender);
+        let own = own.filter(|sender| self.owner.process(Role::Acceptor) == (*sender).into());
+        let own = own.map(|sender| sender.incarnation);
+        let has_restarted = own > self.incarnation && self.incarnation.is_some();
+        // Whatever is awaited may have come while the process was down, or in what the trace omits.
+        if has_restarted || omits_packets(datagram) {
+            *self = Trace { incarnation: self.incarnation, ..Trace::new(self.file, self.owner, time_ns) };
+        }
+        (self.incarnation, self.last_ns) = (self.incarnation.max(own), time_ns);
+        let is_sent = datagram.note.direction.map_or(own.is_some(), |direction| direction == Direction::Out);
+        let address = if is_sent { datagram.source } else { datagram.destination };
+        if !self.addresses.contains(&address) && self.addresses.len() < ADDRESSES_MAX {
+            self.addresses.push(address);
+        }
+        if let Some(outline) = &sighting.outline {
+            self.hear(outline, datagram.destination);
+        }
+        if time_ns >= self.mark_ns + DRAIN_NS {
+            self.find_losses(found);
+            self.mark_ns = time_ns;
+        }
+    }
+
+    fn hear(&mut self, outline: &Outline, destination: SocketAddr) {
+        let number = (outline.sender.incarnation, outline.sequence);
+        let Some(link) = link_of(&mut self.links, outline.sender.into()) else { return };
+        link.heard.see(number.0, number.1);
+        link.first.get_or_insert(number);
+        for path in &mut link.paths {
+            while let Some(&packet) = path.packets.front() {
+                if packet.number() > number {
+                    path.lagged_ns = self.last_ns;
+                }
+                if packet.number() > number || path.destination != destination {
+                    break;
+                }
+                path.packets.pop_front();
+                if lacks(&link.heard, &packet) && self.overtaken.len() < AWAITED_MAX {
+                    self.overtaken.push_back((self.last_ns, destination, packet));
+                }
+            }
+        }
+    }
+
+    fn expect(&mut self, packet: SentPacket, destination: SocketAddr) {
+        let Some(link) = link_of(&mut self.links, packet.sender.into()) else { return };
+        if !lacks(&link.heard, &packet) || Some(packet.number()) < link.first {
+            return;
+        }
+        let at = link.paths.iter().position(|path| path.destination == destination).unwrap_or_else(|| {
+            link.paths.push(Flight { destination, packets: VecDeque::new(), lagged_ns: packet.time_ns });
+            link.paths.len() - 1
+        });
+        if link.paths[at].packets.len() < AWAITED_MAX {
+            link.paths[at].packets.push_back(packet);
+        }
+    }
+
+    /// Reports the packets that should have arrived by [`Trace::mark_ns`].
+    fn find_losses(&mut self, found: &mut Vec<Finding>) {
+        while let Some(&(since_ns, destination, packet)) = self.overtaken.front()
+            && since_ns + REORDERING_NS <= self.mark_ns
+        {
+            self.overtaken.pop_front();
+            let is_lost = lacks(&self.links[&SenderId::from(packet.sender)].heard, &packet);
+            found.extend(is_lost.then_some(Finding::Lost(packet, self.owner, destination)));
+        }
+        for Link { heard, paths, .. } in self.links.values_mut() {
+            for Flight { destination, packets, lagged_ns } in paths {
+                while let Some(&packet) = packets.front()
+                    && packet.time_ns.max(*lagged_ns) + FLIGHT_NS <= self.mark_ns
+                {
+                    packets.pop_front();
+                    found.extend(lacks(heard, &packet).then_some(Finding::Lost(
+                        packet,
+                        self.owner,
+                        *destination,
+                    )));
+                }
+            }
+        }
+    }
+}
+
+fn link_of(links: &mut BTreeMap<SenderId, Link>, sender: SenderId) -> Option<&mut Link> {
+    let new = || Link { heard: SequenceWindow::new(0), first: None, paths: Vec::new() };
+    (links.len() < SENDERS_MAX || links.contains_key(&sender))
+        .then(|| links.entry(sender).or_insert_with(new))
+}
+
+/// Whether the packet is known not to have arrived so far.
+fn lacks(heard: &SequenceWindow, packet: &SentPacket) -> bool {
+    heard.novelty(packet.sender.incarnation, packet.sequence) == Novelty::New
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_is_a_trace_when_it_is_called_after_a_process() {
+        let told = |path| Owner::of_file(path).map(|owner| owner.process(Role::Acceptor).to_string());
+        let names = [
+            "A2.pcap",
+            "/some/where/l1.pcapng",
+            "learner1.pcap",
+            "acceptor-3.pcapng.1",
+            "proposer_65535.pcap",
+        ];
+        assert_eq!(names.map(told).map(Option::unwrap), ["A2", "L1", "L1", "A3", "P65535"]);
+        for path in ["run.pcap", "-", "run1.pcap", "x1.pcap", "a.pcap", "1.pcap", "a1b.pcap", "é1.pcap", ""]
+        {
+            assert_eq!(told(path), None, "{path}");
+        }
+    }
+}
