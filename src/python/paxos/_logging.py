@@ -9,16 +9,21 @@ import select
 import socket
 import sys
 import threading
+from collections import deque
 
 from . import _native
 
 logger = logging.getLogger("paxos")
 
 _LONGEST_MESSAGE = 1 << 16
+_WAKE = b"\0"
 _lock = threading.RLock()
 """Keeps the messages in order."""
 _ends: tuple[int, int] | None = None
 """The descriptors for reading and for writing. They are never closed."""
+_DEFERRED_MAX = 256
+_deferred: deque[tuple[logging.LogRecord, threading.Event]] = deque()
+"""Records from a replica's callbacks, each with the event that tells when it is written."""
 
 
 def start() -> None:
@@ -28,6 +33,7 @@ def start() -> None:
         if _ends is None:
             reader, writer = socket.socketpair(type=socket.SOCK_DGRAM)
             reader.setblocking(False)
+            writer.setblocking(False)
             if sys.platform == "darwin":  # where a message may have only 2 KiB, and 4 KiB may wait
                 writer.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _LONGEST_MESSAGE)
                 reader.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4 * _LONGEST_MESSAGE)
@@ -51,6 +57,22 @@ def stop() -> None:
     _drain()
 
 
+def _defer(record: logging.LogRecord) -> bool:
+    """Leaves a record from a callback to the thread, because a handler that blocks would stop the replica.
+
+    The callback waits a moment for it, unless earlier records are waiting.
+    """
+    if _ends is None or not _native.is_in_callback() or hasattr(record, "is_forwarded"):
+        return True
+    if len(_deferred) < _DEFERRED_MAX:
+        record.is_forwarded, written, is_first = True, threading.Event(), not _deferred
+        _deferred.append((record, written))
+        with contextlib.suppress(BlockingIOError):  # A full socket wakes the thread as well.
+            os.write(_ends[1], _WAKE)
+        written.wait(1 if is_first else 0)
+    return False
+
+
 def _forward(reader: int, mask: _native.SignalMask) -> None:
     mask.adopt()
     poll = select.poll()
@@ -62,11 +84,16 @@ def _forward(reader: int, mask: _native.SignalMask) -> None:
 
 def _drain() -> None:
     while _ends is not None:
+        while _deferred:
+            record, written = _deferred.popleft()
+            logger.handle(record)
+            written.set()
         try:
             message = os.read(_ends[0], _LONGEST_MESSAGE)
         except BlockingIOError:
             return
-        logger.log(message[0], "%s", message[1:].decode(errors="replace"))
+        if message != _WAKE:
+            logger.log(message[0], "%s", message[1:].decode(errors="replace"), extra={"is_forwarded": True})
 
 
 def _turn() -> contextlib.ExitStack:
@@ -80,6 +107,8 @@ def _turn() -> contextlib.ExitStack:
 def _forget_parent() -> None:
     global _ends, _lock
     _ends, _lock = None, threading.RLock()
+    _deferred.clear()
 
 
+logger.addFilter(_defer)
 os.register_at_fork(after_in_child=_forget_parent)
