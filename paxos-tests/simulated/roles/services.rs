@@ -120,6 +120,6 @@ fn a_new_replica_applies_its_own_first_calls_instead_of_fetching_them() {
     };
     sweep_and(3, script, |world| {
         assert!(world.tally().contains_key("replied"));
-        assert!(!world.tally().contains_key("applied without a reply"));
+        assert!(!world.tally().contains_key("fetched"));
     });
 }
