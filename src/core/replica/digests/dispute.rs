@@ -32,17 +32,18 @@ impl Digests {
     /// The newest digest decides that a majority shares, or that can be compared with the oldest replica's.
     /// [`Digests::agreement`] would not do, because it is `Agreed` whenever an equal peer happens to report first.
     pub(super) fn decide_whether_to_yield(&mut self) {
-        let yields = self.oldest_peer().map(|oldest| {
-            let verdict = self.own.iter().find_map(|&(after, own)| {
-                let votes = self.peers.values().filter_map(|peer| peer.after(after)).chain([own]);
-                match self.is_majority(votes, own) {
-                    true => Some(false),
-                    false => oldest.after(after).map(|digest| digest != own),
-                }
-            });
-            verdict.unwrap_or(self.yields || self.agreement == Agreement::Disputed)
+        let Some(oldest) = self.oldest_peer() else {
+            self.yields = false;
+            return;
+        };
+        // A peer at rest keeps reporting old digests, which must not overrule a later verdict.
+        let newer = self.own.iter().take_while(|(after, _)| *after != self.judged).count();
+        let verdict = self.own.iter().take(newer + 1).find_map(|&(after, own)| {
+            let votes = self.peers.values().filter_map(|peer| peer.after(after)).chain([own]);
+            Some((after, !self.is_majority(votes, own) && oldest.after(after)? != own))
         });
-        self.yields = yields.unwrap_or(false);
+        let presumption = (self.judged, self.yields || self.agreement == Agreement::Disputed);
+        (self.judged, self.yields) = verdict.unwrap_or(presumption);
     }
 
     /// The running replica that has run the longest, unless that is this one.
@@ -98,6 +99,15 @@ mod tests {
         digests.taken(at(10), Some(7));
         hear(&mut digests, 0, (4, 10, 7));
         assert_eq!((digests.agreement, digests.yields), (Agreement::Agreed, true));
+    }
+
+    #[test]
+    fn an_old_agreement_does_not_overrule_a_later_difference() {
+        let mut digests = beside(&[(4, 9, 1)]);
+        digests.taken(at(10), Some(7));
+        hear(&mut digests, 0, (1, 10, 8));
+        hear(&mut digests, 0, (1, 11, 8));
+        assert!(digests.yields);
     }
 
     #[test]
