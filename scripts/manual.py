@@ -23,6 +23,7 @@ def places(top: Path, manual: Path) -> dict[Path, Path]:
     files[DOCS / "README.md"] = manual / "index.md"
     files[ROOT / "wire/codec/packets.md"] = manual / "reference/packets.md"
     files[ROOT / "wire/tool/json.md"] = manual / "reference/json.md"
+    files[ROOT / "src/watch/json.md"] = manual / "reference/status-json.md"
     files[ROOT / "src/cli/doctor/json.md"] = manual / "reference/doctor-json.md"
     return files
 

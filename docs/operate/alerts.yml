@@ -1,4 +1,4 @@
-# Alert rules for Prometheus 2 and 3. watching.md says what each alert means.
+# Alert rules for Prometheus 2 and 3. watching.md says how to load them.
 #
 # The labels job, cluster, namespace, app and service together name one cluster, which may have
 # several exporters. Outside Kubernetes there is usually only the job, and absent labels do no harm.
@@ -9,10 +9,22 @@
 #
 # The rules on outages believe the exporter that hears most, because the host of another one may be
 # cut off.
+#
+# The exporter listens all the time, so it also counts the outages between two scrapes. The cluster
+# is *unavailable* while it has no leader with a working majority. It is also unavailable once it
+# has waited 5 s for one decision, or for a replica to save while the log is at its limit. A
+# failover adds a few seconds at most, and clients that merely outrun the cluster add none.
+# `PaxosUnavailable` ends about three minutes after the outage.
+#
+# A process that ends with an error says so in its last report. The exporter counts that as a
+# failure for a replica, for an archiver that has caught up, and for a `paxos learner` with a fixed
+# id or with `--output` that has printed a value or resumes its file. A signal, a closed pipe and a
+# mistake on the command line are no failures.
 groups:
   - name: paxos
     interval: 15s
     rules:
+      # No exporter hears a leader with a working majority.
       - alert: PaxosDown
         expr: max by (job, cluster, namespace, app, service) (paxos_failure_tolerance) < 0
         for: 90s
@@ -23,6 +35,7 @@ groups:
             decides nothing.
           description: Run `paxos status`, and follow the remedy of the first problem.
 
+      # The cluster was unavailable for over 15 % of the last ten minutes.
       # One good sample restarts a delay, so this rule adds up the seconds: 15 % of ten minutes are
       # 90 s. Its second half ends the alert soon after the outage. A target that has started within
       # the window may have missed the outage, so it counts only if all have.
@@ -53,6 +66,7 @@ groups:
             Run `paxos status`, and follow the remedy of the first problem. If it finds none, the
             outage comes and goes, and `paxos top` shows it.
 
+      # No replica of a service answers.
       # The Prometheus operator sets `service` itself, and renames ours to `exported_service`.
       - alert: PaxosServiceDown
         expr: max by (job, cluster, namespace, app, service, exported_service) (paxos_service_failure_tolerance) < 0
@@ -66,6 +80,7 @@ groups:
             Start its replicas, or read their logs if they run. If the service is retired for good,
             run `paxos release`.
 
+      # A service was down three times or more in 15 minutes, for over four minutes in all.
       # A replica in a crash loop restarts the delay of the rule above. This one counts the steps of
       # 15 s in which the service was down, if it has gone down at least three times.
       - alert: PaxosServiceUnstable
@@ -83,6 +98,7 @@ groups:
             in the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
           description: Read the logs of its replicas. If a log just breaks off, check the memory of its host.
 
+      # A service has had replicas, and none is heard.
       - alert: PaxosNoReplica
         expr: min by (job, cluster, namespace, app, service) (paxos_problem{kind="no-replica"}) > 0
         for: 90s
@@ -93,6 +109,8 @@ groups:
             has a service of which no replica is heard.
           description: Start the program of the service. `paxos status` has further advice.
 
+      # An exporter finds `learners-differ`, `logs-differ`, `replicas-differ`, `needs-recovery` or
+      # `keys-conflict`.
       - alert: PaxosDataAtRisk
         expr: >-
           max by (job, cluster, namespace, app, service, kind)
@@ -104,6 +122,7 @@ groups:
             has the problem {{ $labels.kind }}.
           description: Delete nothing. Run `paxos status`, and follow its remedy.
 
+      # No exporter of a cluster answers.
       # In a job with another name, a target counts if it has served our metrics, or has this alert.
       - alert: PaxosUnmonitored
         expr: >-
@@ -122,6 +141,7 @@ groups:
             answers.
           description: No other alert can fire. Start `paxos exporter`, or correct the targets.
 
+      # Kubernetes no longer lists an exporter for a cluster that had one within six hours.
       # Kubernetes drops the target of a pod that cannot be scheduled, so no scrape fails.
       - alert: PaxosExporterGone
         expr: >-
@@ -137,6 +157,7 @@ groups:
             No other alert can fire. Check the exporter's pod. If you have removed the cluster,
             this alert ends after six hours.
 
+      # A cluster of three or more nodes may not survive the next failure.
       # The delay lets a rolling restart pass. A cluster of one or two nodes never has a spare.
       - alert: PaxosNoSpare
         expr: >-
@@ -149,6 +170,7 @@ groups:
             The next failure may stop the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
           description: Stop no node now. `paxos status` names the node that needs attention.
 
+      # An exporter finds a problem, such as a dead node. The summary names it.
       # The kind is no label, because the delay would begin again whenever one problem replaces another.
       - alert: PaxosProblem
         expr: min by (job, cluster, namespace, app, service) (paxos_healthy) == 0
@@ -163,6 +185,7 @@ groups:
             {{ .Labels.kind }}{{ end }}.
           description: Run `paxos status` on the exporter's host, and follow its remedy.
 
+      # There were more than eight elections in 30 minutes, and one in the last ten.
       # A rolling restart takes about two elections. Prometheus overestimates the increase of a new
       # series, and the delay lets that pass.
       - alert: PaxosFrequentElections
@@ -179,6 +202,7 @@ groups:
             The logs of the nodes say why each election began. Look for hosts that pause, and for
             links that fail. Keep `suspect` longer than the longest pause of a host.
 
+      # A learner, an archiver or a replica has failed within an hour. The summary names it.
       - alert: PaxosProcessFailed
         expr: max by (job, cluster, namespace, app, service, kind) (increase(paxos_process_failures_total[1h])) > 0
         labels: {severity: warning}
@@ -193,6 +217,7 @@ groups:
             The last lines of its log name the cause and the remedy. This alert ends an hour after
             the failure, whether or not the process runs again.
 
+      # An acceptor's disk has less than 64 MiB free.
       # With less than 64 MiB, an acceptor cannot reserve another segment.
       - alert: PaxosDiskAlmostFull
         expr: >-
@@ -207,6 +232,7 @@ groups:
             has {{ $value | humanize1024 }}B left on its disk.
           description: Free some space, or lower `keep`. The node stops voting when its reserve is used up.
 
+      # An exporter finds `could-found` or `filling`.
       - alert: PaxosLastingWarning
         expr: max by (job, cluster, namespace, app, service, kind) (paxos_warning{kind=~"could-found|filling"}) > 0
         for: 1h
@@ -222,6 +248,7 @@ groups:
   - name: paxos-archive
     interval: 15s
     rules:
+      # An archive is over two minutes behind, as when its archiver is dead.
       # The file of a dead archiver stays, and ages. The second half notices a file that has gone.
       - alert: PaxosArchiveStale
         expr: >-
@@ -236,6 +263,7 @@ groups:
           summary: "The archive {{ $labels.archive }} on {{ $labels.instance }} is not current."
           description: A restore would lose the newest values. Start the archiver, or read its log if it runs.
 
+      # An archiver has had a failed write, a damaged file or a gap within an hour.
       # A new run of the archiver begins with 0, so the rule looks at the earlier runs too.
       - alert: PaxosArchiveErrors
         expr: time() - (max_over_time(paxos_archive_last_error_timestamp_seconds[1h]) > 0) < 3600

@@ -22,3 +22,10 @@ scrape_configs:
 #   alertmanagers:
 #     - static_configs:
 #         - targets: ["127.0.0.1:9093"]
+
+# The alerts and the dashboard work with Prometheus's default of one scrape a minute. Rates are then
+# averages over four minutes. For finer graphs, set `scrape_interval: 15s`, and choose the same
+# *Scrape interval* at the top of the dashboard.
+#
+# Only clients count values, so "Values decided" misses a client that ends before its second scrape.
+# "Instances decided per second" covers all traffic.

@@ -117,10 +117,10 @@ class Rules(unittest.TestCase):
                     expect_alerts(71),
                 )
 
-    def test_every_alert_has_a_test_and_a_row_in_the_manual(self):
+    def test_every_alert_has_a_test_and_an_explanation(self):
         for alert in re.findall(r"alert: (\w+)", RULES):
             self.assertIn(f'"{alert}"', Path(__file__).read_text())
-            self.assertIn(f"| `{alert}` |", (SHIPPED / "watching.md").read_text())
+            self.assertRegex(RULES, rf"# .*\n +- alert: {alert}\n")
 
     def test_an_outage_that_comes_and_goes_pages_until_soon_after_its_end(self):
         flapping = series("paxos_unavailable_seconds_total", "0x10 20+20x19 400x10")

@@ -19,7 +19,7 @@ fn the_table_the_object_and_the_metrics_show_a_replica() {
         (replicas.len(), &replicas[0]["saved"], &object["healthy"]),
         (1, &"00000010.700.0".into(), &true.into())
     );
-    let page = include_str!("../../../docs/reference/status.md");
+    let page = include_str!("../../watch/json.md");
     assert!(replicas[0].keys().all(|field| page.contains(&format!("`{field}`"))));
     let page = metrics::text(&scene.cluster, &findings, scene.now);
     assert!(

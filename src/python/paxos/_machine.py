@@ -31,6 +31,8 @@ class StateMachine:
     order, so apply() must be deterministic. After an exception in it the replica ends.
 
     The replica calls these methods one at a time, mostly in threads of its own. None may be `async`.
+
+    For timers, give it the attribute `timers = paxos.Timers()` and the method on_timer().
     """
 
     service_name: str | None = None
