@@ -82,10 +82,10 @@ enum PaxosCommand {
     ///
     /// The exit status is 0 without a problem, 1 with one, and 2 when it could not listen.
     Status(watch::StatusArgs),
-    /// Wait until an acceptor is a full member, so that another one may be stopped
+    /// Wait until an acceptor is a full member
     ///
-    /// Use it as a readiness probe, and between the steps of a rolling restart. The exit status is 0
-    /// if the acceptor is ready, 1 if it is not, and 2 when the command could not listen.
+    /// Use it as a readiness probe, and with --spare between the steps of a rolling restart. The exit
+    /// status is 0 if the acceptor is ready, 1 if it is not, and 2 when the command could not listen.
     Ready(ready::ReadyArgs),
     /// Watch a cluster live in the terminal; press q to quit
     Top {
