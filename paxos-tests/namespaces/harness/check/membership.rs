@@ -70,7 +70,9 @@ impl Membership {
                 );
                 self.milestones.push((how, self.since.elapsed()));
             }
-            self.expected = Some(if self.has_disk { REMEMBERED } else { JOINED });
+            // The message precedes the write, so an acceptor that has just joined may still lose that.
+            self.expected =
+                if self.has_disk { self.expected.filter(|how| *how == REMEMBERED) } else { Some(JOINED) };
             self.stage = Stage::CatchingUp;
         }
         if line.contains("catching up") {
@@ -79,6 +81,7 @@ impl Membership {
             }
             self.milestones.push((RECALLED, self.since.elapsed()));
         }
+        self.expected = Some(if self.has_disk { REMEMBERED } else { JOINED });
         (self.stage, self.since) = (Stage::Whole, Instant::now());
     }
 }
