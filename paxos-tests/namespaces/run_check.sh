@@ -72,7 +72,7 @@ tells() {
     grep -qE "$2" "$RESULTS/told" || problem "wire $1 does not tell of $2: $(head -n 3 "$RESULTS/told" | tr '\n' ' ')"
 }
 tells dump ' P2 2a [0-9]+\.P2 i[0-9]+ '
-tells 'story --instance 0' ' DECIDED '
+tells 'story --instance 0' ' decided +instance 0, chosen by '
 tells stat '^P2 +[0-9]+\.P2 '
 "$wire" flow "$capture" -o "$RESULTS/run.svg" 2>>"$RESULTS/logs/wire.log" || problem "wire flow fails on the recording"
 grep -q '</svg>' "$RESULTS/run.svg" || problem "wire flow draws no whole picture"

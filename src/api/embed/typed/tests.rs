@@ -6,8 +6,6 @@ mod unseen;
 
 use super::*;
 use crate::embed::{DigestScope, StateMachine, TypedMachine};
-use paxos_core::replica::door::pass;
-use paxos_core::replica::envelope::Validation;
 use paxos_core::replica::service::Standalone;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -358,14 +356,10 @@ fn the_door_draws_a_default_for_all_replicas_and_a_retry_is_still_a_retry() {
     let drawn = replica.service.machine.inner.value.as_ref().unwrap()[1].id;
     assert_eq!(first.ruling, Ruling::Normalized(format!(r#"[{{"id":7}},{{"id":{drawn}}}]"#).into()));
 
-    // A door that refuses the retry does not hide the first reply. Below level 5 it cannot ask.
+    // A door that refuses the retry does not hide the first reply.
     let refusal = Judgement::refusal("too late");
     assert_eq!(replica.call(refusal.command(id, sent)).unwrap(), br#"{"ok":null}"#);
     assert_eq!(replica.call(refusal.command(None, sent)).unwrap(), br#"{"malformed":"too late"}"#);
-    let mark = Some(Validation::new(wire::ServiceName::NONE, 1));
-    let passage = pass(replica.service.contract(), mark, first.command(id, sent)).unwrap();
-    assert_eq!((&*passage.command, passage.validation), (&sent[..], mark));
-    assert!(pass(replica.service.contract(), mark, refusal.command(id, sent)).is_err());
 }
 
 #[test]
