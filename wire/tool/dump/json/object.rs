@@ -1,7 +1,7 @@
 //! Writes JSON straight to text, field by field.
 //!
 //! `serde_json::Value` would sort the fields by name, and people also read these objects: the time
-//! comes first.
+//! comes first. All text is ASCII, so that no packet can send control characters to a terminal.
 
 use std::fmt::{self, Display, Write};
 use wire::Ballot;
@@ -134,6 +134,36 @@ fn push_ballot(to: &mut String, ballot: Ballot) {
     object.end();
 }
 
+/// Writes a string as in RFC 8259 §7. Everything but printable ASCII is escaped.
 pub fn push_text(to: &mut String, text: &str) {
-    to.push_str(&serde_json::to_string(text).expect("every string has a JSON form"));
+    to.push('"');
+    for character in text.chars() {
+        match character {
+            '"' => to.push_str("\\\""),
+            '\\' => to.push_str("\\\\"),
+            '\n' => to.push_str("\\n"),
+            ' '..='~' => to.push(character),
+            _ => {
+                for unit in character.encode_utf16(&mut [0; 2]) {
+                    push(to, format_args!("\\u{unit:04x}"));
+                }
+            }
+        }
+    }
+    to.push('"');
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_text_comes_back_from_ascii() {
+        for text in ["", "a \"b\" \\ c\n", "\0\u{1b}[31m\u{7f}", "ü € 𝄞"] {
+            let mut json = String::new();
+            push_text(&mut json, text);
+            assert!(json.bytes().all(|byte| (b' '..=b'~').contains(&byte)), "{json}");
+            assert_eq!(serde_json::from_str::<String>(&json).expect("JSON"), text);
+        }
+    }
 }
