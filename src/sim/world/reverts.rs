@@ -145,9 +145,12 @@ impl World {
     }
 
     pub(super) fn check_dissent(&self, packet: &Packet<'_>) -> Checked {
-        let kept_from =
-            || self.alive().filter_map(|role| Some(role.member()?.store().kept_from())).max().unwrap_or(0);
-        self.reverts.dissenters.check(packet, kept_from)
+        self.reverts.dissenters.check(packet, || self.trimmed_until())
+    }
+
+    /// How far any acceptor has trimmed. A difference below that may have been beyond all comparison.
+    fn trimmed_until(&self) -> u64 {
+        self.alive().filter_map(|role| Some(role.member()?.store().kept_from())).max().unwrap_or(0)
     }
 
     /// Restarts the servers that end, until all acceptors serve equally long logs. Returns whether that
@@ -173,7 +176,7 @@ impl World {
         for id in self.acceptors.clone() {
             let log = self.decided_log(id)?;
             for (other, earlier) in &logs {
-                let at = log.difference(earlier);
+                let at = log.difference(earlier).filter(|at| *at >= self.trimmed_until());
                 hold!(at.is_none(), PeersOrder, "acceptors {other} and {id} serve two batches for {at:?}");
             }
             logs.push((id, log));
