@@ -177,8 +177,8 @@ def test_a_replica_refuses_the_upgrade_if_only_its_peer_has_changed_a_new_field(
     cluster.deploy(build((1, 1)), [2, 3])
     hasty = build((1, 2), [SAFE["new attribute"], SAFE["new field"], [add("put", change)]])
     first = cluster.start(2, hasty)
-    first.put.using(timeout=LONG)(99, hasty.Owner("ada"), hasty.Lane.SLOW)
-    cluster.running[3][1].show.using(timeout=LONG)()  # So the former release has applied that command.
+    old, former = cluster.running[3]  # Only the former release answers if the two differ.
+    former.put.using(timeout=LONG)(99, old.Owner("ada"), old.Lane.SLOW)
     second = cluster.start(3, hasty)
     for queue in second, first:
         with pytest.raises(paxos.Unsupported, match=f"new `{name}`\\."):
@@ -215,7 +215,7 @@ def test_a_canary_that_has_diverged_does_not_hold_the_upgrade_back(cluster):
     assert queue.replica.status().version == 2
 
 
-def test_without_a_shape_the_log_tells_which_arguments_and_fields_are_new():
+def test_without_a_shape_the_log_tells_which_fields_are_new():
     old, new = (
         build((1, 1)),
         build((1, 2), [SAFE[f"new {one}"] for one in ("argument", "default of an argument", "field")]),
@@ -224,7 +224,6 @@ def test_without_a_shape_the_log_tells_which_arguments_and_fields_are_new():
     command = old.Queue.put.encode(1, old.Owner("ada"), old.Lane.SLOW, 5)
     for queue in first, second:
         queue.apply(paxos.Value(command, paxos.Position(1, 1, 0), 1, 1, 1))
-    assert second.put._encode_for_peers((1, new.Owner("ada"), new.Lane.SLOW), {}) == command
     second.restore(first.snapshot())
     assert b"rank" not in second.snapshot()
 

@@ -70,8 +70,9 @@ def test_a_new_replica_gets_a_snapshot_and_a_changed_row_is_noticed(config, monk
     second.restore(first.snapshot())
     assert (second.position(), second.digest()) == (first.position(), first.digest())
     second.sqlite.execute("UPDATE t SET x = 2")
-    with paxos.Replica(config, 2, "table-2", first), paxos.Replica(config, 3, "table-3", second) as wrong:
-        assert wrong.call(b"SELECT x FROM t", LONG) == b"[[2]]"
+    older = paxos.Replica(config, 2, "table-2", first)
+    with older, paxos.Replica(config, 3, "table-3", second) as wrong:
+        assert older.call(b"SELECT x FROM t", LONG) == b"[[1]]"
         until(lambda: wrong.status().agreement is paxos.Agreement.DISPUTED)
 
 
