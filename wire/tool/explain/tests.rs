@@ -305,6 +305,16 @@ fn retries_share_a_line_and_a_slow_vote_has_its_own() {
 }
 
 #[test]
+fn a_decision_is_not_moved_before_the_retry_that_it_has_needed() {
+    let (mut scene, word) = (Scene::default(), lines_of("apple\n"));
+    scene.propose(FIRST, 0, &word).propose(FIRST, 1, &word).vote(1, FIRST, 0..1).vote(2, FIRST, 0..1);
+    scene.after(5_000).propose(FIRST, 1, &word).vote(1, FIRST, 0..2).vote(2, FIRST, 0..2);
+    let steps = scene.steps();
+    let decisions = steps.iter().filter_map(|step| step.strip_prefix("decided ")?.split(',').next());
+    assert!(decisions.eq(["instance 0", "instance 1"]), "{steps:?}");
+}
+
+#[test]
 fn a_vote_is_not_moved_before_the_one_that_made_the_majority() {
     let steps = Scene::default().vote(3, FIRST, 0..1).vote(1, FIRST, 0..2).vote(2, FIRST, 0..1).steps();
     assert_eq!(
