@@ -24,12 +24,14 @@ pub(crate) struct Disputes {
     repairs: Vec<usize>,
     /// The replicas have had the time to compare their states.
     is_known: bool,
+    /// Some state has drifted, which the digest of a whole state shows too.
+    pub has_drifted: bool,
 }
 
 impl Disputes {
     pub fn plan_drift(&mut self, value: usize, id: u16, amount: u64) {
         self.drifts.push((value, id, amount));
-        self.is_known = false;
+        (self.is_known, self.has_drifted) = (false, true);
     }
 
     pub fn plan_repair(&mut self, value: usize) {
