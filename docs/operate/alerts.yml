@@ -217,6 +217,18 @@ groups:
             The last lines of its log name the cause and the remedy. This alert ends an hour after
             the failure, whether or not the process runs again.
 
+      # A command or timer has failed within ten minutes.
+      # The warning lasts for ten minutes, and also shows a failure before the first scrape.
+      - alert: PaxosCommandsFail
+        expr: max by (job, cluster, namespace, app, service) (paxos_warning{kind="commands-fail"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            Commands or timers fail in the cluster {{ or $labels.app $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }}.
+          description: >-
+            The logs of the replicas have the errors. Fix the code, or reject such commands, because
+            each failure costs a restore of the state.
+
       # An acceptor's disk has less than 64 MiB free.
       # With less than 64 MiB, an acceptor cannot reserve another segment.
       - alert: PaxosDiskAlmostFull

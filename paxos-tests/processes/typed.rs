@@ -62,6 +62,51 @@ fn replicas_of_a_typed_service_reject_retry_expire_and_agree() {
     }
 }
 
+/// Adds the money first, and then panics if it is none.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Kiosk<const IS_NONBLOCKING: bool> {
+    sales: Vec<u64>,
+}
+
+impl<const IS_NONBLOCKING: bool> Service for Kiosk<IS_NONBLOCKING> {
+    type Command = u64;
+    type Reply = usize;
+    const IS_NONBLOCKING: bool = IS_NONBLOCKING;
+
+    fn apply(&mut self, price: u64, _: &mut Context<Self>) -> Result<usize, Rejection> {
+        self.sales.push(price);
+        assert!(price > 0, "nothing is free");
+        Ok(self.sales.len())
+    }
+}
+
+fn fails_alone<const IS_NONBLOCKING: bool>() {
+    let (_cluster, nodes) = nodes::<3>();
+    let kiosks = nodes.each_ref().map(|node| node.service(Kiosk::<IS_NONBLOCKING>::default()).unwrap());
+    let failed = CallError::Refused(Error::Failed(
+        "the command has failed, and has no effect: nothing is free".into(),
+    ));
+    for (round, kiosk) in kiosks.iter().cycle().take(6).enumerate() {
+        assert_eq!(kiosk.execute(&7, PATIENCE), Ok(round + 1));
+        assert_eq!(kiosk.try_execute(&0, PATIENCE), Err(failed.clone()));
+    }
+    assert_eq!(
+        kiosks.each_ref().map(|kiosk| kiosk.read(PATIENCE, |kiosk| kiosk.sales == [7; 6])),
+        [const { Ok(true) }; 3]
+    );
+
+    let mut fixture = paxos::testing::Fixture::new(Kiosk::<IS_NONBLOCKING>::default());
+    assert_eq!([7, 0, 7].map(|price| fixture.try_execute(&price)), [Ok(Ok(1)), Err(failed), Ok(Ok(2))]);
+}
+
+#[test]
+fn a_command_that_panics_fails_alone() {
+    thread::scope(|scope| {
+        scope.spawn(fails_alone::<true>);
+        fails_alone::<false>();
+    });
+}
+
 #[test]
 fn waits_end_with_readiness_a_state_leadership_and_failure() {
     let (_cluster, nodes) = nodes::<3>();

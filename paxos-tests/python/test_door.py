@@ -307,15 +307,14 @@ def test_the_start_names_what_cannot_be_honoured(caplog):
     assert not caplog.text
 
 
-def test_a_model_that_a_command_builds_ends_the_replica_with_a_remedy(caplog):
+def test_a_model_that_a_command_builds_fails_that_command():
     class Careless(paxos.Service):
         @paxos.command
         def join(self) -> None:
             User(name="ada")
 
-    with pytest.raises(pydantic.ValidationError):
+    with pytest.raises(paxos.Failed, match="ValidationError"):
         Fixture(Careless()).service.join()
-    assert "Take the model as an argument" in caplog.text
 
 
 def test_a_rejection_has_the_class_of_its_own_release():

@@ -86,7 +86,7 @@ def test_a_fixture_shows_replies_events_and_mistakes():
         *(1, 2, {"ids": {str(uuid.UUID(int=1)): ["a", "b"]}}),
         {"unencodable": "JSON has neither NaN nor infinity"},
     ]
-    with pytest.raises(ZeroDivisionError):
+    with pytest.raises(paxos.Failed, match="ZeroDivisionError"):
         ticker.send(0)
 
 

@@ -148,9 +148,9 @@ def test_a_bad_command_fails_only_its_caller(node):
     with pytest.raises(paxos.Reentrant):
         shop.cheat()
     assert shop.show() == [] and shop.keep({"$tuple": "[" * 200}) == {"$tuple": "[" * 200}
-    with pytest.raises(paxos.Ended) as raised:
+    with pytest.raises(paxos.Failed, match="KeyError"):
         shop.fail()
-    assert isinstance(raised.value.__cause__, KeyError)
+    assert shop.show() == []
 
 
 def test_an_argument_that_refuses_its_fields_ends_no_replica(node):

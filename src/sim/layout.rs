@@ -32,6 +32,8 @@ pub struct Scope {
     pub has_archives: bool,
     /// Each cluster is one of nodes whose members change.
     pub changes_members: bool,
+    /// Each run has a typed service whose commands fail.
+    pub has_failures: bool,
 }
 
 /// Each layout, with its share of the seeds in percent.
@@ -62,7 +64,7 @@ impl Scope {
         let allows = |layout: Layout| {
             self.has_nodes.is_none_or(|wanted| wanted == layout.has_nodes())
                 && self.has_replicas.is_none_or(|wanted| wanted == layout.has_replicas)
-                && (layout.has_replicas || !self.is_life_cycle)
+                && (layout.has_replicas || !self.is_life_cycle && !self.has_failures)
                 && (layout.hosts == Hosts::Nodes || !self.changes_members)
         };
         SHARES[chance.weighted(&SHARES.map(|(layout, share)| share * u64::from(allows(layout))))].0

@@ -60,6 +60,7 @@ impl World {
             Sentence::SlowProgram(who, time) => self.slow_programs.push((*who, *time)),
             Sentence::WrongClock(id, error) => _ = self.wrong_clocks.insert(*id, *error),
             Sentence::Evolve(sentence) => self.evolve(*sentence)?,
+            Sentence::Failing(sentence) => self.let_fail(*sentence)?,
             Sentence::ClocksJump(time) => self.epoch += time,
             Sentence::RecoverFrom(id) => self.recover_from(*id)?,
             Sentence::RecoverAlone { survivor, rival } => self.recover_alone(*survivor, *rival)?,
@@ -229,11 +230,13 @@ impl World {
         let now = self.now();
         let unmet =
             |how| Failure::Unmet { expectation: text.trim_start_matches("expect ").to_owned(), text: how };
+        // A replica that waits for a verdict saves nothing, so clients may have to wait for it too.
+        let late = now + self.service.releases.delay();
         let met = match *expectation {
-            Expectation::AllDelivered { within } => self.until(now + within, World::complete)?,
+            Expectation::AllDelivered { within } => self.until(late + within, World::complete)?,
             Expectation::CaughtUp { within } => self.until(now + within, World::has_caught_up)?,
             Expectation::ClientsDone { within } => {
-                self.until(now + within, |world| !world.is_running(Role::Client, None))?
+                self.until(late + within, |world| !world.is_running(Role::Client, None))?
             }
             Expectation::AtMost(most, counter) => {
                 let count = |counts: &Counts| match counter {
@@ -265,7 +268,7 @@ impl World {
             }
             Expectation::MoreDelivered { values, within } => {
                 let before = self.lines();
-                let met = self.until(now + within, |world| world.lines() >= before + values)?;
+                let met = self.until(late + within, |world| world.lines() >= before + values)?;
                 if !met && self.complete() {
                     return Err(Failure::Script(format!("no client submits {values} more values")));
                 }
@@ -298,10 +301,10 @@ impl World {
             Expectation::Instances { count, within } => {
                 self.until(now + within, |world| world.frontier() >= count)?
             }
-            Expectation::Moved { within } => self.until(now + within, |world| world.migration.is_none())?,
-            Expectation::ReplicasAnswer { within } => self.await_answers(now + within)?,
+            Expectation::Moved { within } => self.until(late + within, |world| world.migration.is_none())?,
+            Expectation::ReplicasAnswer { within } => self.await_answers(late + within)?,
             Expectation::OneStateAnswers { within } => self.await_one_state(now + within)?,
-            Expectation::ReplicasRest { within } => self.await_rest(now + within)?,
+            Expectation::ReplicasRest { within } => self.await_rest(late + within)?,
             Expectation::Ended(who) => self.ended().iter().any(|ended| who.is(ended.who)),
         };
 

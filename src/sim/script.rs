@@ -100,6 +100,11 @@
 //! state machines behave as before                            new fields change before the upgrade
 //! replica 2 drifts by 3         (at the next value, as on a host with a wrong setting; equal amounts give equal states)
 //! the next value repairs all states                          expect one state answers within 9s   (and no other from then on)
+//! commands may fail until a release rejects them             (or applies them; before the replicas, which are typed)
+//! replica 1 gets 2 bad calls    replicas get 9 mixed calls   (or delicate ones, which fail only with a typo)
+//! replica 2 has a typo          replicas have the fix        (or no fix; from their next start on)
+//! the next 3 plain values and ticks fail                     expect 2 void steps
+//! replicas must go on           replicas may stop            (otherwise one that stops restarts with the fix)
 //! expect replicas answer within 9s                           expect replicas rest within 9s
 //! judge the verdicts            follow the advice            (of `status` and `ready`; both end all but the lasting faults)
 //! expect status finds no-leader                              expect status finds no problem
@@ -138,6 +143,7 @@ use super::failure::Failure;
 use super::file_faults::{DataFile, FileFault};
 use super::links::LinkShape;
 use super::network::{Cut, Who};
+pub use super::service::failing::{Conduct, Flaw};
 use super::stream::Shape;
 use crate::world::archive::ArchiveStep;
 use core::fmt;
@@ -295,12 +301,27 @@ pub enum Evolve {
     Upgrade(Who),
 }
 
+/// What happens to a service whose commands may fail.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Failing {
+    /// With the release that fixes them.
+    Begin(Conduct),
+    /// These replicas have this release from their next start on. `None`: the fix.
+    Deploy(Who, Option<Conduct>),
+    /// So many of the next values that are no calls have a flaw.
+    Values(u64),
+    MustGoOn(bool),
+    ExpectVoids(u64),
+}
+
 /// Calls and reads, a few milliseconds apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Requests {
     pub to: Who,
     pub count: u64,
     pub calls_percent: u64,
+    /// `None`: each call draws its own.
+    pub flaw: Option<Flaw>,
 }
 
 /// What an operator does about the members.
@@ -591,6 +612,7 @@ pub enum Sentence {
     /// All wall clocks jump ahead.
     ClocksJump(Nanos),
     Evolve(Evolve),
+    Failing(Failing),
     RecoverFrom(u16),
     RecoverAlone {
         survivor: u16,

@@ -8,6 +8,7 @@ mod deploys;
 mod disputes;
 mod environment;
 mod evolution;
+mod failing;
 mod habits;
 mod health;
 mod hosts;

@@ -63,7 +63,9 @@ pub use read::{ReadIndex, ReadRequest};
 pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness};
 pub use relay::Relay;
 pub use repair::Repair;
-pub use replica::{Agreement, ClockReading, PositionField, ReplicaReport, ServiceReport, StateDigest};
+pub use replica::{
+    Agreement, ClockReading, FailureReport, PositionField, ReplicaReport, ServiceReport, StateDigest,
+};
 pub use report::{Report, Room};
 pub use request::Request;
 pub use retention::{Pressure, Retention};

@@ -103,6 +103,7 @@ class Rules(unittest.TestCase):
             ("PaxosProblem", 1.5, "paxos_healthy", {}, 1, 0),
             ("PaxosNoSpare", 10, "paxos_failure_tolerance", {}, 1, 0),
             ("PaxosLastingWarning", 60, "paxos_warning", {"kind": "filling"}, 0, 1),
+            ("PaxosCommandsFail", 0, "paxos_warning", {"kind": "commands-fail"}, 0, 1),
             ("PaxosDiskAlmostFull", 5, "paxos_log_free_bytes", {"id": 1}, 1 << 30, 1 << 20),
         ]
         durable = series("paxos_process_state", "1x80", id=1, state="durable")

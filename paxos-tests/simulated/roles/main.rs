@@ -15,6 +15,7 @@ mod deploys;
 mod disk_faults;
 mod disputes;
 mod elections;
+mod failures;
 mod fast_links;
 mod flow;
 mod gateways;

@@ -50,6 +50,12 @@ fn every_backup_restores_and_every_recovery_brings_the_service_back() {
 }
 
 #[test]
+fn failing_commands_lose_no_answer_and_leave_no_effect() {
+    let coverage = explore(24, Scope { has_failures: true, ..Scope::default() }, "--failures");
+    reaches(&coverage, &["step undone", "snapshot reloaded", "halted by an objection", "halted for a vote"]);
+}
+
+#[test]
 fn every_point_of_an_archive_restores_exactly() {
     let coverage =
         explore(12, Scope { is_life_cycle: true, has_archives: true, ..Scope::default() }, "--archives");

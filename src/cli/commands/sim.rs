@@ -60,6 +60,9 @@ pub struct SimArgs {
     /// Generate only clusters of nodes whose members change
     #[arg(long, conflicts_with_all = ["script", "roles"])]
     members: bool,
+    /// Generate only typed services whose commands and timers fail
+    #[arg(long, conflicts_with_all = ["script", "roles"])]
+    failures: bool,
     /// Generate only clusters of separate roles, without replicas
     #[arg(long, conflicts_with_all = ["script", "service", "nodes"])]
     roles: bool,
@@ -74,6 +77,7 @@ impl SimArgs {
             is_life_cycle: self.life_cycles || self.archives,
             has_archives: self.archives,
             changes_members: self.members,
+            has_failures: self.failures,
         }
     }
 
@@ -86,6 +90,7 @@ impl SimArgs {
             (self.life_cycles, " --life-cycles"),
             (self.archives, " --archives"),
             (self.members, " --members"),
+            (self.failures, " --failures"),
         ];
         options.into_iter().filter_map(|(is_given, option)| is_given.then_some(option)).collect()
     }

@@ -5,6 +5,7 @@
 
 mod acceptors;
 mod black_holes;
+mod failures;
 mod keys;
 mod leaders;
 mod levels;
@@ -65,6 +66,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("replicas-differ", Problem),
     ("snapshot-fails", Problem),
     ("replica-failed", Problem),
+    ("vote-missing", Problem),
     ("replica-stuck", Problem),
     ("replica-unready", Problem),
     ("transfers-fail", Problem),
@@ -90,6 +92,7 @@ pub const KINDS: &[(&str, Severity)] = &[
     ("moved", Warning),
     ("no-cluster-time", Warning),
     ("state-not-compared", Warning),
+    ("commands-fail", Warning),
     ("deploy-unfinished", Warning),
     ("new-fields-differ", Warning),
     ("no-learner", Warning),
@@ -136,6 +139,7 @@ pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {
         judge.level();
         judge.saves();
         judge.replicas();
+        judge.failures();
         judge.deploys();
         judge.pulses();
         judge.service();

@@ -70,5 +70,5 @@ fn catch<T: Send>(py: Python<'_>, work: impl FnOnce() -> Result<T, Fault> + Send
 }
 
 fn raised() -> Fault {
-    Fault::ended("StateMachine", "the state machine has raised an exception, which would end every replica")
+    Fault::ended("StateMachine", "the state machine has raised an exception, which would end its replica")
 }

@@ -129,6 +129,8 @@ class Adapter:
         self.is_held_here: Callable[[], bool] = self.lock._is_owned  # type: ignore[attr-defined]
         self.is_whole = True
         """False after a failed apply() or restore(). Nobody may see half a state."""
+        self.may_be_rewound = False
+        """After a restore(), only the library knows when the state has caught up again."""
         self.fatal_error: BaseException | None = None
         self.save_error: BaseException | None = None
         self.restore_error: BaseException | None = None
@@ -247,7 +249,7 @@ class Adapter:
 
     def restore(self, stream: _native.Stream) -> None:
         with self.lock:
-            self.is_whole = False
+            self.is_whole, self.may_be_rewound = False, True
             try:
                 self._load_state(stream)
                 while stream.read(CHUNK):  # damage may show only at the end
@@ -257,11 +259,12 @@ class Adapter:
                 self.note(error)
                 self.restore_error = error
                 raise
-            self.is_whole, self.restore_error = True, None
+            self.is_whole, self.restore_error, self.fatal_error = True, None, None
 
     def look(self, token: int) -> None:
         if (look := self.looks.pop(token, None)) is not None:
             with self.lock:
+                self.may_be_rewound = False
                 look()
 
     def _write(

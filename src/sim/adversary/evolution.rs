@@ -17,8 +17,11 @@ impl Adversary {
             self.say("there are two services");
         }
         let is_late = has_two && self.cluster.trims && self.chance.percent(50);
-        if is_late || self.chance.percent(40) {
+        if is_late || self.cluster.has_failures || self.chance.percent(40) {
             self.say("services are typed");
+            if self.cluster.has_failures || self.chance.percent(15) {
+                self.allow_failures();
+            }
         }
         if self.chance.percent(25) {
             self.say("state machines have no digest");

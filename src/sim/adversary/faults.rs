@@ -410,7 +410,9 @@ impl Adversary {
         {
             self.submit();
             self.pause();
+            self.send_failing_calls();
             self.say("the cluster moves");
+            self.send_failing_calls();
             self.maybe_upgrade();
         }
     }

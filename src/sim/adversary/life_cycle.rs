@@ -123,6 +123,7 @@ impl Adversary {
     pub(super) fn write_much(&mut self) {
         let spans = self.cluster.has_long_entries && self.chance.percent(50);
         self.next_client(if spans { SPANNING_LOAD } else { "120 values of 1200 bytes at 100/s" });
+        self.send_failing_calls();
     }
 
     /// The acceptors come up first, and trim what they may.

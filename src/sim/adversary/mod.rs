@@ -17,6 +17,7 @@ mod disputes;
 mod drills;
 mod evolution;
 mod examination;
+mod failing;
 mod faults;
 mod life_cycle;
 mod members;
@@ -94,6 +95,8 @@ enum Episode {
     /// Code that behaves differently is deployed without a version.
     CarelessDeploy(deploys::Deploy),
     Dispute,
+    /// Commands fail in a healthy service, which must go on.
+    CalmFailures,
     /// A last power cut, after which the service comes back and rests.
     LastPowerCut,
 }
@@ -338,6 +341,7 @@ impl Adversary {
                 Episode::Replacement => self.snapshot_is_lost(world),
                 Episode::CarelessDeploy(step) => self.deploy_without_version(step, world),
                 Episode::Dispute => self.let_replicas_differ(world),
+                Episode::CalmFailures => self.fail_calmly(world),
                 Episode::LastPowerCut => self.close_service(world),
             }
         }
@@ -369,6 +373,7 @@ impl Adversary {
             self.say(format!("replicas get {count} calls and reads"));
         }
         self.evolve(world);
+        self.let_commands_fail();
         let mut kind = self.chance.weighted(&self.faults);
         if is_last && self.takeovers && self.chance.percent(25) {
             kind = self.chance.below(TAKEOVERS) as usize;

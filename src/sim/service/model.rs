@@ -1,13 +1,14 @@
 //! The plain model: one list of values, of which every state is a prefix.
 
-use super::subject::{Effect, Image, Live, Release, Workload, hash};
+use super::failing::{Conduct, Flaw, Ledger, Omissions, REFUSED};
+use super::subject::{Effect, Image, Input, Live, Release, Workload, hash};
 use super::typed::{ADDRESSED, Decoders};
 use crate::chance::{Chance, mix};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::RequestId;
 use paxos_core::replica::envelope::Envelope;
-use paxos_core::replica::service::Unsupported;
+use paxos_core::replica::service::{Step, Unsupported, ValueId};
+use paxos_core::replica::{Note, RequestId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
@@ -38,6 +39,14 @@ pub struct Model {
     /// When each plain value was applied first, by its client, session and sequence. One that comes back
     /// after a fork keeps that date, because the stamps that follow it keep theirs.
     dates: BTreeMap<(u16, u64, u64), Nanos>,
+    /// The release that fixes failing commands. `None`: none fails.
+    pub fix: Option<Conduct>,
+    /// The flaw of the next call, and those of the earlier ones by their ids.
+    pub next_flaw: Flaw,
+    flaws: BTreeMap<u64, Flaw>,
+    /// So many of the next values that are no calls have a flaw.
+    pub flawed_values: u64,
+    pub ledger: Ledger,
 }
 
 #[derive(Clone, Copy)]
@@ -54,13 +63,14 @@ struct Ordered {
     /// What the state machine gets. `None`: a tick.
     input: Option<Rc<[u8]>>,
     decoders: Decoders,
+    flaw: Flaw,
     /// The cluster and the instance.
     place: (u32, u64),
     after: State,
     origin: ValueOrigin,
     value: Vec<u8>,
-    /// By service. `None`: none of its replicas has applied it yet.
-    effects: [Option<Effect>; 2],
+    /// By service, its effect on the first state with each set of omissions.
+    effects: [Vec<(Omissions, Effect)>; 2],
     /// What the first replica to apply it knew of the level.
     tags_keys_from: Option<u64>,
 }
@@ -95,6 +105,18 @@ impl State {
     }
 }
 
+impl Ordered {
+    fn input(&self) -> Input {
+        Input { command: self.input.clone(), decoders: self.decoders, flaw: self.flaw }
+    }
+
+    /// Its effect on the first state of this service that has omitted the same steps.
+    fn effect_on(&self, live: &Live) -> Option<&Effect> {
+        let mut effects = self.effects[live.0.machine.service].iter();
+        effects.find(|(omissions, _)| *omissions == live.0.machine.omissions).map(|(_, effect)| effect)
+    }
+}
+
 fn command_id(command: &[u8]) -> u64 {
     u64::from_be_bytes(*command.first_chunk().expect("a command begins with its id"))
 }
@@ -114,6 +136,11 @@ impl Model {
             visible: 0,
             forks: Vec::new(),
             dates: BTreeMap::new(),
+            fix: None,
+            next_flaw: Flaw::None,
+            flaws: BTreeMap::new(),
+            flawed_values: 0,
+            ledger: Ledger::default(),
         }
     }
 
@@ -127,6 +154,8 @@ impl Model {
         let id = self.commands.len() as u64;
         self.commands.push((length, self.workload.command(chance, time).into()));
         self.pending.insert(id);
+        self.flaws
+            .extend(Some((id, std::mem::take(&mut self.next_flaw))).filter(|(_, flaw)| *flaw != Flaw::None));
         id
     }
 
@@ -138,7 +167,7 @@ impl Model {
 
     /// Whether a replica of this service has had a shape within this many values.
     pub fn has_begun(&self, service: usize, count: usize) -> bool {
-        self.order[..count].iter().any(|ordered| ordered.effects[service].is_some())
+        self.order[..count].iter().any(|ordered| !ordered.effects[service].is_empty())
     }
 
     pub fn bytes(&self, id: u64) -> Vec<u8> {
@@ -213,7 +242,16 @@ impl Model {
                 None if origin.sequence % 8 == 7 => Decoders::None,
                 _ => id.and_then(|id| self.novelties.get(&id).copied()).unwrap_or_default(),
             };
+            let flaw = match id {
+                Some(id) => self.flaws.get(&id).copied().unwrap_or_default(),
+                None if self.flawed_values == 0 || tick.is_some() && !command.is_empty() => Flaw::None,
+                None => {
+                    self.flawed_values -= 1;
+                    if tick.is_some() { Flaw::BadTimers } else { Flaw::Bad }
+                }
+            };
             self.order.push(Ordered {
+                flaw,
                 id,
                 input,
                 decoders,
@@ -221,7 +259,7 @@ impl Model {
                 after,
                 origin: *origin,
                 value,
-                effects: [None, None],
+                effects: Default::default(),
                 tags_keys_from: None,
             });
         }
@@ -229,6 +267,7 @@ impl Model {
     }
 
     /// Has a replica's state machine apply the last value of this state, and compares the effect.
+    /// `None`: a step has failed.
     ///
     /// # Errors
     /// As [`Live::apply`].
@@ -238,25 +277,42 @@ impl Model {
         state: &State,
         origin: &ValueOrigin,
         who: &str,
-    ) -> Result<Effect, Unsupported> {
-        let Ordered { value, input, decoders, effects, tags_keys_from, .. } =
-            &mut self.order[state.count - 1];
-        tags_keys_from.get_or_insert(live.0.tags_keys_from);
-        let effect = live.apply(origin, value, (input.clone(), *decoders))?;
-        if live.has_begun() {
-            effects[live.0.machine.service].get_or_insert_with(|| effect.clone());
+    ) -> Result<Option<Effect>, Unsupported> {
+        let ordered = &mut self.order[state.count - 1];
+        ordered.tags_keys_from.get_or_insert(live.0.tags_keys_from);
+        let Some(effect) = live.apply(origin, &ordered.value, ordered.input())? else { return Ok(None) };
+        if live.has_begun() && ordered.effect_on(live).is_none() {
+            ordered.effects[live.0.machine.service].push((live.0.machine.omissions.clone(), effect.clone()));
         }
         self.compare(state.count - 1, live, &effect, who);
-        Ok(effect)
+        Ok(Some(effect))
+    }
+
+    /// Takes the note of this service that ends this many values.
+    pub fn read_note(&mut self, service: usize, count: usize, note: Note<'_>) {
+        let find = |id| self.order.iter().rposition(|ordered| ValueId::from(&ordered.origin) == id);
+        self.ledger.read(service, count, note, |id| 1 + find(id).expect("a note follows its value"));
+    }
+
+    /// Invariant 41 for a state of `count` values, which may rely on the verdicts among the first `known`.
+    pub fn check_omissions(&self, live: &Live, count: usize, known: usize) {
+        let (service, omissions) = (live.0.machine.service, &live.0.machine.omissions);
+        let is_bad =
+            |id| self.order.iter().any(|one| one.flaw == Flaw::Bad && ValueId::from(&one.origin) == id);
+        let is_rejected = |step: Step| self.fix == Some(Conduct::Rejecting) && is_bad(step.value);
+        self.ledger.check_effects(service, count, omissions);
+        self.ledger.check_omissions(service, known, omissions, is_rejected);
     }
 
     /// Applies the value at this index of the order once more.
     pub fn reapply(&self, live: &mut Live, at: usize, who: &str) {
-        let Ordered { origin, value, input, decoders, tags_keys_from, .. } = &self.order[at];
+        let ordered @ Ordered { origin, value, tags_keys_from, .. } = &self.order[at];
         live.0.tags_keys_from = tags_keys_from.unwrap_or(live.0.tags_keys_from);
-        let effect =
-            live.apply(origin, value, (input.clone(), *decoders)).unwrap_or_else(|error| panic!("{error}"));
-        self.compare(at, live, &effect, who);
+        live.0.machine.release.conduct = self.fix.unwrap_or_default();
+        let void = self.ledger.void_steps(live.0.machine.service, origin.into());
+        live.0.steps.void = void.map(|step| (step, REFUSED.into())).collect();
+        let effect = live.apply(origin, value, ordered.input()).unwrap_or_else(|error| panic!("{error}"));
+        self.compare(at, live, &effect.expect("nothing fails in the fixed release"), who);
     }
 
     /// The value at this index of the order, with the command that the state machine gets for it.
@@ -274,7 +330,7 @@ impl Model {
     /// Restores a snapshot, which must bring back the state from which it was taken.
     pub fn restore(&self, live: &mut Live, image: &Image, who: &str) {
         live.restore(image);
-        self.compare_state(live, image, who);
+        self.check_live(live, image.state, who);
     }
 
     /// The same for a state machine that starts, perhaps with an empty state or from a database.
@@ -290,28 +346,42 @@ impl Model {
     ) -> Result<Live, String> {
         let mut live = Live::start(self, release, image, has_records)?;
         if image.state.count > 0 {
-            self.compare_state(&mut live, image, who);
+            self.check_live(&mut live, image.state, who);
         }
         Ok(live)
     }
 
-    fn compare_state(&self, live: &mut Live, image: &Image, who: &str) {
-        let at = image.state.count - 1;
-        let first = self.order.get(at).filter(|_| !self.is_lost(&image.state));
-        if let Some(first) = first.and_then(|first| first.effects[live.0.machine.service].clone()) {
+    /// Reads may see the state machine after an undo. Its bookkeeping is compared once it has the value again.
+    pub fn check_undone(&self, live: &mut Live, state: State) {
+        let first = self.order[state.count - 1].effect_on(live).map(|first| first.fingerprint.state);
+        assert!(first.is_none_or(|first| first == live.fingerprint().state), "an undo leaves another state");
+    }
+
+    /// A state machine that has got to this state in another way must equal those that have applied its values.
+    fn check_live(&self, live: &mut Live, state: State, who: &str) {
+        let at = state.count - 1;
+        let first = self.order.get(at).filter(|_| !self.is_lost(&state));
+        if let Some(first) = first.and_then(|first| first.effect_on(live).cloned()) {
             let effect = Effect { fingerprint: live.fingerprint(), ..first };
             self.compare(at, live, &effect, who);
         }
     }
 
-    /// The reply of a service to the last of this many values.
-    pub fn reply(&self, count: usize, service: usize) -> Option<&[u8]> {
-        self.order[count - 1].effects[service].as_ref().map(|effect| &effect.reply[..])
+    /// A caller gets this reply. Returns whether it is that of the service to the last of this many values.
+    pub fn takes_reply(&mut self, count: usize, service: usize, reply: &[u8]) -> bool {
+        let effects =
+            self.order[count - 1].effects[service].iter().filter(|(_, effect)| effect.reply == reply);
+        let sources: Vec<_> = effects.map(|(omissions, _)| omissions.clone()).collect();
+        let is_known = !sources.is_empty();
+        if is_known && self.fix.is_some() {
+            self.ledger.replied(service, count, sources);
+        }
+        is_known
     }
 
     fn compare(&self, at: usize, live: &Live, effect: &Effect, who: &str) {
-        let Ordered { input, effects, .. } = &self.order[at];
-        let Some(first) = &effects[live.0.machine.service] else { return };
+        let ordered @ Ordered { input, .. } = &self.order[at];
+        let Some(first) = ordered.effect_on(live) else { return };
         let difference = if (effect.verdict, &effect.reply) != (first.verdict, &first.reply) {
             format!(
                 "replies \"{}\" instead of \"{}\"",
@@ -375,7 +445,7 @@ impl Model {
 
     /// A service has taken a name, which changes the bookkeeping of each of its states.
     pub fn forget_effects(&mut self, service: usize) {
-        self.order.iter_mut().for_each(|ordered| ordered.effects[service] = None);
+        self.order.iter_mut().for_each(|ordered| ordered.effects[service].clear());
         self.retries_from = self.requests.len();
     }
 
@@ -385,6 +455,7 @@ impl Model {
         self.promised.clear();
         self.visible = kept;
         self.forks.push(kept);
+        self.ledger.fork(kept);
     }
 
     /// Whether a fork has cut off commands of this state.

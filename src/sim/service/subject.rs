@@ -3,6 +3,7 @@
 //! The log carries the [model's](super::model) commands, whose ids and lengths the run controls, and
 //! the values of plain clients. In place of each, the state machine gets a command of its [`Workload`].
 
+use super::failing::{Conduct, Flaw, IntendedPanic, Omissions, REFUSED};
 use super::model::{Model, State};
 use super::typed::{Decoders, OpaqueRules, UNDECODABLE};
 use crate::Chance;
@@ -11,11 +12,13 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::replica::envelope::Envelope;
 use paxos_core::replica::events::Emission;
-use paxos_core::replica::service::{CommandRules, Machine, Unsupported, Verdict};
+use paxos_core::replica::service::{CommandRules, Machine, Step, Unsupported, ValueId, Verdict};
 use paxos_core::replica::snapshot::SnapshotHead;
 use paxos_core::replica::{Service, Timers};
+use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::ops::RangeInclusive;
+use std::panic::{self, AssertUnwindSafe};
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -55,11 +58,19 @@ pub struct Release {
     pub is_typed: bool,
     /// Its service may begin late, so no command before its first shape is meant for it.
     pub is_late: bool,
+    pub conduct: Conduct,
 }
 
 impl Default for Release {
     fn default() -> Release {
-        Release { service: 0, name: wire::ServiceName::NONE, highest: 1, is_typed: false, is_late: false }
+        Release {
+            service: 0,
+            name: wire::ServiceName::NONE,
+            highest: 1,
+            is_typed: false,
+            is_late: false,
+            conduct: Conduct::default(),
+        }
     }
 }
 
@@ -68,10 +79,12 @@ pub struct Live(pub Service<Translator>);
 
 pub struct Translator {
     pub subject: Box<dyn Subject>,
-    /// The command that stands for the value which is being applied.
-    input: Option<Rc<[u8]>>,
-    decoders: Decoders,
-    release: Release,
+    input: Input,
+    /// The inputs since the copy of the state, which an undo applies again.
+    journal: BTreeMap<ValueId, Input>,
+    is_undoing: bool,
+    pub omissions: Omissions,
+    pub release: Release,
     has_shape: bool,
     /// The index of its service.
     pub service: usize,
@@ -85,6 +98,15 @@ pub struct Translator {
     is_dirty: bool,
     /// How many commands in the state were applied by code that should not have. Only digests show that.
     pub rewritten: u64,
+}
+
+/// What stands for the value that is being applied.
+#[derive(Clone, Default)]
+pub struct Input {
+    /// `None`: the value is a tick.
+    pub command: Option<Rc<[u8]>>,
+    pub decoders: Decoders,
+    pub flaw: Flaw,
 }
 
 /// What a value has done. It must be the same wherever the value is applied.
@@ -114,6 +136,7 @@ pub struct Image {
     pub records: Vec<u8>,
     /// See [`Translator::rewritten`].
     pub rewritten: u64,
+    pub omissions: Omissions,
 }
 
 impl Live {
@@ -134,8 +157,10 @@ impl Live {
         let records = has_records.then(|| (image.records.clone(), image.state.last.filter(|_| is_committed)));
         let translator = Translator {
             subject,
-            input: None,
-            decoders: Decoders::All,
+            input: Input::default(),
+            journal: BTreeMap::new(),
+            is_undoing: false,
+            omissions: Omissions::default(),
             release,
             has_shape: false,
             service: release.service,
@@ -166,18 +191,30 @@ impl Live {
         *self.0.machine.service_versions().end()
     }
 
+    /// `None`: a step has failed.
+    ///
     /// # Errors
     /// When the value switches to a version that this release lacks, or is a command of such a version.
     pub fn apply(
         &mut self,
         origin: &ValueOrigin,
         value: &[u8],
-        (input, decoders): (Option<Rc<[u8]>>, Decoders),
-    ) -> Result<Effect, Unsupported> {
-        (self.0.machine.input, self.0.machine.decoders) = (input, decoders);
+        input: Input,
+    ) -> Result<Option<Effect>, Unsupported> {
+        if self.0.steps.has_journal() {
+            self.0.machine.journal.insert(origin.into(), input.clone());
+        }
+        let decoders = input.decoders;
+        self.0.machine.input = input;
         let (mut reply, last_event) = (Vec::new(), self.0.events().last());
         let is_own = decoders.service() == Some(self.0.machine.service);
-        let verdict = self.0.apply(origin, value, &mut reply);
+        let verdict = match panic::catch_unwind(AssertUnwindSafe(|| self.0.apply(origin, value, &mut reply)))
+        {
+            Ok(verdict) => verdict,
+            Err(panic) if panic.is::<IntendedPanic>() => return Ok(None),
+            Err(panic) => panic::resume_unwind(panic),
+        };
+        self.0.steps.void.iter().for_each(|(step, _)| self.0.machine.omissions.add(*step));
         let is_judged = || {
             Envelope::open(origin.session, origin.sequence, value)
                 .is_some_and(|one| one.door_mark().is_some())
@@ -198,7 +235,20 @@ impl Live {
         );
         let events = self.0.events().after(last_event).expect("the tail holds all events of the last value");
         let events = events.map(|event| event.content.clone()).collect();
-        Ok(Effect { verdict, reply, events, fingerprint: self.fingerprint() })
+        Ok(Some(Effect { verdict, reply, events, fingerprint: self.fingerprint() }))
+    }
+
+    pub fn begin_journal(&mut self) {
+        self.0.machine.journal.clear();
+        self.0.begin_journal();
+    }
+
+    /// Takes back the value that has failed. `copy` is the snapshot with which the journal has begun.
+    pub fn undo(&mut self, mut copy: &[u8]) {
+        self.0.machine.is_undoing = true;
+        self.0.undo(&mut copy).expect("it has a journal");
+        self.0.machine.is_undoing = false;
+        self.end_batch();
     }
 
     pub fn end_batch(&mut self) {
@@ -232,6 +282,7 @@ impl Live {
             machine: written(self.snapshot()),
             records: Vec::new(),
             rewritten: self.0.machine.rewritten,
+            omissions: self.0.machine.omissions.clone(),
         }
     }
 
@@ -249,7 +300,7 @@ impl Live {
 
     fn try_restore(&mut self, image: &Image) -> io::Result<()> {
         self.0.restore(&image.bookkeeping, &mut &image.machine[..])?;
-        self.0.machine.rewritten = image.rewritten;
+        (self.0.machine.rewritten, self.0.machine.omissions) = (image.rewritten, image.omissions.clone());
         self.0.restored(image.state.last.unwrap_or_default());
         self.0.end_batch()
     }
@@ -261,7 +312,8 @@ impl Image {
     }
 
     pub fn write(&self, to: &mut dyn Write) -> io::Result<()> {
-        writeln!(to, "{} {}", self.rewritten, self.state.to_text()).and_then(|()| to.write_all(&self.machine))
+        writeln!(to, "{} {} {}", self.omissions.to_text(), self.rewritten, self.state.to_text())?;
+        to.write_all(&self.machine)
     }
 
     pub fn read(bookkeeping: &[u8], from: &mut dyn Read) -> io::Result<Image> {
@@ -269,9 +321,18 @@ impl Image {
         from.read_to_end(&mut machine)?;
         let end = machine.iter().position(|byte| *byte == b'\n').expect("the store passes on no damage");
         let line: String = machine.drain(..=end).take(end).map(char::from).collect();
+        let (omissions, line) = line.split_once(' ').expect("the store passes on no damage");
+        let omissions = Omissions::from_text(omissions);
         let (rewritten, state) = line.split_once(' ').expect("the store passes on no damage");
         let (rewritten, state) = (rewritten.parse().map_err(io::Error::other)?, State::from_text(state));
-        Ok(Image { state, bookkeeping: bookkeeping.into(), machine, records: Vec::new(), rewritten })
+        Ok(Image {
+            state,
+            bookkeeping: bookkeeping.into(),
+            machine,
+            records: Vec::new(),
+            rewritten,
+            omissions,
+        })
     }
 }
 
@@ -279,22 +340,45 @@ impl Translator {
     fn has_begun(&self) -> bool {
         self.has_shape || !self.release.is_late
     }
+
+    fn run(&mut self, origin: &ValueOrigin, is_judged: bool, reply: &mut Vec<u8>) {
+        if self.is_undoing {
+            self.input = self.journal[&origin.into()].clone();
+        }
+        let Input { ref command, decoders, flaw } = self.input;
+        let is_decoded =
+            decoders.include(self.release) || is_judged && matches!(decoders, Decoders::Limit { .. });
+        if self.release.is_typed && !(is_decoded && self.has_begun()) {
+            return reply.extend_from_slice(UNDECODABLE);
+        }
+        if flaw == Flaw::Bad && self.release.conduct == Conduct::Rejecting && self.has_shape {
+            self.omissions.add(Step { value: origin.into(), number: Step::COMMAND });
+            return reply.extend_from_slice(REFUSED);
+        }
+        self.is_dirty = true;
+        self.subject.apply(origin, command.as_ref().expect("a tick is no command"), reply);
+        self.fail_if(flaw != Flaw::BadTimers);
+    }
+
+    /// A callback fails after all its work, so only an undo removes that.
+    fn fail_if(&self, is_concerned: bool) {
+        if is_concerned
+            && self.release.conduct.fails_at(self.input.flaw)
+            && self.has_shape
+            && !self.is_undoing
+        {
+            panic::resume_unwind(Box::new(IntendedPanic));
+        }
+    }
 }
 
 impl Machine for Translator {
     fn apply(&mut self, origin: &ValueOrigin, _: &[u8], reply: &mut Vec<u8>) {
-        if self.release.is_typed && !(self.decoders.include(self.release) && self.has_begun()) {
-            return reply.extend_from_slice(UNDECODABLE);
-        }
-        self.is_dirty = true;
-        self.subject.apply(origin, self.input.as_ref().expect("a tick is no command"), reply);
+        self.run(origin, false, reply);
     }
 
-    fn apply_judged(&mut self, origin: &ValueOrigin, command: &[u8], reply: &mut Vec<u8>) {
-        if let Decoders::Limit { .. } = self.decoders {
-            self.decoders = Decoders::All;
-        }
-        self.apply(origin, command, reply);
+    fn apply_judged(&mut self, origin: &ValueOrigin, _: &[u8], reply: &mut Vec<u8>) {
+        self.run(origin, true, reply);
     }
 
     fn timers(&mut self) -> Option<&mut Timers> {
@@ -304,6 +388,7 @@ impl Machine for Translator {
     fn on_timer(&mut self, key: &[u8]) {
         self.is_dirty = true;
         self.subject.on_timer(key);
+        self.fail_if(self.input.flaw == Flaw::BadTimers);
     }
 
     fn restore(&mut self, from: &mut dyn Read) -> io::Result<()> {

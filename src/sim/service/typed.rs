@@ -4,6 +4,7 @@
 //! Some commands pass only the validators of a later release, and the door's mark lets all apply them
 //! (invariant 32).
 
+use super::failing::REFUSED;
 use super::subject::{Release, hash};
 use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
 
@@ -71,7 +72,11 @@ impl CommandRules for OpaqueRules {
     }
 
     fn outcome(&self, reply: &[u8]) -> CommandOutcome {
-        if reply == UNDECODABLE { CommandOutcome::Undecodable } else { CommandOutcome::Applied }
+        match reply {
+            UNDECODABLE => CommandOutcome::Undecodable,
+            REFUSED => CommandOutcome::Rejected,
+            _ => CommandOutcome::Applied,
+        }
     }
 
     fn identify(&self, command: &[u8]) -> u64 {

@@ -102,7 +102,8 @@ impl World {
         }
         let has_peers = usize::from(self.service.replicas) > self.service.evolution.names.len();
         let (count, time) = core::mem::replace(&mut record.turn, (replica.state.count, self.now));
-        if count != replica.state.count || self.now - time > TURN_GAP_MAX || !status.is_ready {
+        let is_busy = count != replica.state.count || replica.core.is_recovering();
+        if is_busy || self.now - time > TURN_GAP_MAX || !status.is_ready {
             record.idle_since = self.now;
         }
         if has_peers && !replica.core.is_state_confirmed() {

@@ -168,6 +168,7 @@ impl World {
             name: self.service.evolution.names[service],
             highest,
             is_typed: self.service.evolution.is_typed,
+            conduct: self.service.releases.conduct_of(id),
             is_late: self.arrival_of(id) != Arrival::Punctual,
         }
     }

@@ -2,6 +2,7 @@
 
 use super::World;
 use super::evolution::{Arrival, Evolution};
+use super::failing::Releases;
 use crate::check::Checked;
 use crate::failure::{Failure, hold};
 use crate::network::Who;
@@ -15,6 +16,7 @@ use crate::service::storage::ReplicaDisk;
 use paxos_core::limits::MS;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::protocol::{Nanos, Stop};
+use paxos_core::replica::Note;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use wire::Role;
@@ -31,6 +33,7 @@ pub(crate) struct Service {
     pub workload: Option<Rc<dyn Workload>>,
     pub model: Model,
     pub evolution: Evolution,
+    pub releases: Releases,
     pub disks: BTreeMap<u16, ReplicaDisk>,
     /// What the consumer has stored, and why it has ended.
     pub consumer: State,
@@ -47,6 +50,7 @@ impl Default for Service {
             workload: None,
             model: Model::new(Rc::new(Probing::new(false)), 0),
             evolution: Evolution::default(),
+            releases: Releases::default(),
             disks: BTreeMap::new(),
             consumer: State::default(),
             consumer_stop: None,
@@ -72,6 +76,7 @@ impl World {
         }
         let probe = || Rc::new(Probing::new(kind == ServiceKind::Timers)) as Rc<dyn Workload>;
         self.service.model = Model::new(self.service.workload.clone().unwrap_or_else(probe), replicas);
+        self.service.model.fix = self.service.releases.fix;
         (self.service.replicas, self.service.kind) = (replicas, kind);
         (1..=replicas).try_for_each(|id| {
             self.replace_replica_disk(id);
@@ -149,6 +154,12 @@ impl World {
         self.found(checked)?;
         let time = self.earliest_time();
         self.service.model.apply(state, (cluster, origin), value, (&mut self.chance, time));
+        if self.is_replica(origin.client)
+            && let service = self.service_of(origin.client)
+            && let Some(note) = Note::read(self.service.evolution.names[service], origin, value)
+        {
+            self.service.model.read_note(service, state.count, note);
+        }
         Ok(())
     }
 
@@ -181,7 +192,10 @@ impl World {
             let (replica, role) = (process.replica.as_ref()?, process.role(Role::Learner)?);
             let Actor::Learner(learner) = role.actor else { return None };
             let is_saved = self.service.disks[&replica.id].promised >= replica.state.count;
-            Some(ids.contains(&replica.id) && role.leaves && replica.core.is_current(learner) && is_saved)
+            // Only the new log can take a verdict. See [`World::recover_old_log`].
+            let awaits_verdict = replica.core.is_following() && replica.core.is_recovering();
+            let is_done = replica.core.is_current(learner) && is_saved || awaits_verdict;
+            Some(ids.contains(&replica.id) && role.leaves && is_done)
         };
         // The log has no record of a late service before its first save, so the command does not wait for it.
         let is_unknown = |id: &u16| {
@@ -216,7 +230,7 @@ impl World {
     }
 
     /// Starts calls and reads at running replicas. The last ones are still in flight afterwards.
-    pub(crate) fn send_requests(&mut self, Requests { to, count, calls_percent }: Requests) -> Checked {
+    pub(crate) fn send_requests(&mut self, Requests { to, count, calls_percent, flaw }: Requests) -> Checked {
         for _ in 0..count {
             let hosts = self.replica_hosts(to);
             if hosts.is_empty() {
@@ -228,6 +242,7 @@ impl World {
                 true => Ask::Call,
             };
             let (start, pause) = (self.chance.pick(&hosts), self.chance.below(4) * MS);
+            self.service.model.next_flaw = flaw.unwrap_or_else(|| self.draw_flaw());
             self.ask(start, ask)?;
             self.until(self.now + pause, |_| false)?;
         }
@@ -242,6 +257,7 @@ impl World {
     /// Waits until every replica that runs has answered a new read, and the consumer has the whole order.
     /// Returns whether that came by `end`.
     pub(crate) fn await_answers(&mut self, end: Nanos) -> Result<bool, Failure> {
+        self.service.model.flawed_values = 0;
         let (since, promised) = (self.now, core::mem::take(&mut self.service.model.promised));
         loop {
             let mut have_answered = true;

@@ -6,7 +6,13 @@ use crate::embed::Error;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
+use std::any::Any;
 use std::fmt;
+
+/// The reply to a command that has failed is a rejection with this code. So release 0.9 knows that it has no effect.
+const FAILED: &str = "paxos.failed";
+/// The text of a failure enters the log, so it is cut after this many characters.
+const FAILED_TEXT_MAX: usize = 500;
 
 /// Why a service refuses a command. Make one from a string: `Err("the seat is taken".into())`.
 ///
@@ -67,6 +73,12 @@ impl Rejection {
         self.0.data.as_deref().unwrap_or("null")
     }
 
+    /// Whether it stands for a command that has failed.
+    #[doc(hidden)]
+    pub fn is_failure(&self) -> bool {
+        self.code() == Some(FAILED)
+    }
+
     /// Reads the reply of a typed service. `None`: it is no rejection.
     pub fn from_reply(reply: &[u8]) -> Option<Rejection> {
         let members = reply.starts_with(REJECTED).then(|| Reader::new(reply).members())?.ok()?;
@@ -92,7 +104,16 @@ impl Rejection {
     }
 }
 
-/// Encodes an event or the data of a rejection. A panic would end every replica, perhaps for one NaN.
+/// The reply to a callback that has panicked. `None`: the panic has no message, so it is meant to end the replica.
+pub(crate) fn failed_reply(panic: &(dyn Any + Send)) -> Option<Box<[u8]>> {
+    let text =
+        panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied())?;
+    let (text, mut reply) = (String::from_iter(text.chars().take(FAILED_TEXT_MAX)), Vec::new());
+    Rejection::new(FAILED, format!("the command has failed, and has no effect: {text}")).write(&mut reply);
+    Some(reply.into())
+}
+
+/// Encodes an event or the data of a rejection. A panic would fail the command, perhaps for one NaN.
 pub(super) fn encode_or_explain(value: &(impl Serialize + ?Sized)) -> String {
     match json::encode(value, Form::Exact) {
         Ok(bytes) => String::from_utf8(bytes).expect("JSON is UTF-8"),

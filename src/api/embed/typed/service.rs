@@ -80,7 +80,8 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// Whether replicas compare digests of the state. Each digest needs a clone of it.
     const HAS_DIGEST: bool = true;
 
-    /// Applies the next command. A panic ends every replica.
+    /// Applies the next command. A panic is undone, which costs a restore of the state, and the caller gets
+    /// [`Error::Failed`](crate::Error::Failed).
     ///
     /// # Errors
     /// The caller gets [`Error::Rejected`](crate::Error::Rejected). Nothing is rolled back, so reject a

@@ -83,8 +83,13 @@ impl Calls {
     /// Answers the reads that the learner has confirmed. The replica must be
     /// [current](crate::replica::Replica::is_current), and have applied all delivered values.
     pub fn complete_reads(&mut self, now: Nanos, learner: &Learner) {
+        self.complete_reads_below(learner.confirmed_reads(), now, learner);
+    }
+
+    /// The same for the confirmed reads below this id, for which the state has all values.
+    pub(crate) fn complete_reads_below(&mut self, until: CallId, now: Nanos, learner: &Learner) {
         while let Some(&Read { id, follows: Some(values), .. }) = self.reads.front()
-            && id < learner.confirmed_reads()
+            && id < until
             && !self.briefing.awaits_time
             && !self.read_state.awaits_values(now, values, learner.session(learner.id()))
         {

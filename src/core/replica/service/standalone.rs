@@ -1,6 +1,6 @@
 //! A service without a cluster, whose clock moves only on request. Unit tests of programs run on it.
 
-use super::{Changes, Machine, Service, Unsupported};
+use super::{Changes, Machine, Service, Step, Unsupported};
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::{Position, ValueOrigin};
@@ -8,6 +8,7 @@ use crate::replica::calls::{Command, Refusal};
 use crate::replica::door::{self, Passage};
 use crate::replica::envelope::{Declaration, Envelope, ShapeNote};
 use crate::replica::events::EventRecord;
+use alloc::boxed::Box;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 
@@ -47,9 +48,21 @@ impl<M: Machine> Standalone<M> {
         verdict.unwrap_or_else(|reason| panic!("a replica would end here: {reason}")).map(|()| reply)
     }
 
+    /// The cluster time.
+    pub fn now(&self) -> Nanos {
+        self.service.now
+    }
+
+    /// Declares the step void that has just panicked. The host then undoes its value, and repeats that.
+    pub fn void_failed_step(&mut self, reply: Box<[u8]>) {
+        let number = self.service.steps.running.expect("a step has failed");
+        self.service.steps.void.push((Step { value: (&self.origin()).into(), number }, reply));
+        self.values -= 1;
+    }
+
     /// Fires each timer at exactly its deadline, also those that other timers set.
-    pub fn advance(&mut self, by: Nanos) {
-        let (mut earliest, end) = (self.service.now, self.service.now.saturating_add(by));
+    pub fn advance_to(&mut self, end: Nanos) {
+        let mut earliest = self.service.now;
         while let Some(due) = self.service.machine.timers().and_then(|timers| timers.first_deadline()) {
             // A timer that sets itself again without a delay must not stop the clock.
             let due = if due > self.service.now { due } else { earliest };
@@ -83,15 +96,20 @@ impl<M: Machine> Standalone<M> {
         })
     }
 
+    fn origin(&self) -> ValueOrigin {
+        let position = Position { log_id: 1, instance: self.values, index: 0 };
+        ValueOrigin { position, client: 1, session: 1, sequence: self.values }
+    }
+
     /// Does the work of one value of the order.
     fn step<T>(&mut self, work: impl FnOnce(&mut Service<M>, &ValueOrigin) -> T) -> T {
         self.values += 1;
-        let position = Position { log_id: 1, instance: self.values, index: 0 };
-        let origin = ValueOrigin { position, client: 1, session: 1, sequence: self.values };
-        let last = self.service.events.last();
+        let (origin, last) = (self.origin(), self.service.events.last());
         self.service.show_time(true);
         self.service.batches.open();
+        self.service.begin_value();
         let result = work(&mut self.service, &origin);
+        self.service.steps.void.clear();
         self.service.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));
         self.service.collect_events(&origin);
         self.events.extend(self.service.events.after(last).into_iter().flatten().cloned());

@@ -20,7 +20,7 @@ _writer: Callable[[type], Converter] = functools.cache(lambda kind: converter(pa
 
 
 def plain_or_explanation(value: object) -> Any:
-    """An exception would end every replica, perhaps for one NaN."""
+    """An exception would fail the command, perhaps for one NaN."""
     try:
         return _to_plain(value, DEPTH_MAX)
     except MISMATCH as error:

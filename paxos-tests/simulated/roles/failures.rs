@@ -1,0 +1,135 @@
+//! Commands and timers that fail. `mistakes.txt` has a scenario for each rule that decides about them.
+
+use crate::{run_seed, sweep_and};
+use paxos_sim::{Chance, Script, World};
+
+const NODES: &str = "nodes 1 2 3; suspicion after 400ms; leaders propose 16 instances ahead; 3 durable acceptors; \
+    3 proposers; commands may fail until a release applies them";
+const OPENING: &str = "replicas get 6 calls; expect replicas answer within 20s; pass 3s";
+const ANSWER: &str = "expect replicas answer within 20s";
+
+fn count(world: &World, event: &str) -> u64 {
+    world.tally().get(event).copied().unwrap_or(0)
+}
+
+#[test]
+fn a_restart_with_the_fix_skips_a_void_command() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with request ids; {OPENING}; replicas must go on; replica 1 gets 3 bad calls; \
+             {ANSWER}; crash replicas; replicas have the fix; revive replica 1; revive replica 2; revive replica 3; \
+             {ANSWER}"
+        )
+    };
+    sweep_and(3, script, |world| assert!(count(world, "step failed") >= 3));
+}
+
+#[test]
+fn a_timer_that_has_failed_fires_again() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with timers; {OPENING}; replicas must go on; \
+             the next 100 plain values and ticks fail; replicas get 60 calls; pass 1s; {ANSWER}; \
+             expect replicas rest within 130s"
+        )
+    };
+    sweep_and(1, script, |world| assert!(count(world, "step failed") > 0));
+}
+
+#[test]
+fn reads_are_answered_while_every_value_fails() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas; {OPENING}; replicas must go on; replica 1 gets 1 bad call; {ANSWER}; delay 3ms; \
+             the next 300 plain values and ticks fail; client 11 submits 300 values at 200/s; pass 100ms; \
+             replica 1 gets 20 reads; pass 1s"
+        )
+    };
+    sweep_and(2, script, |world| {
+        assert!(count(world, "step failed") < 3 * 300, "the failures have ended too early");
+        assert!(count(world, "read") >= 20, "{:?}", world.tally());
+    });
+}
+
+#[test]
+fn a_replica_that_waits_behind_many_values_reads_them_again() {
+    let script = |_| {
+        format!(
+            "suspicion after 400ms; 1 durable acceptor; 1 proposer; commands may fail until a release applies them; \
+             3 replicas; {OPENING}; replicas must go on; replica 1 gets 1 bad call; {ANSWER}; crash replica 2; \
+             replica 1 gets 1 bad call; client 11 submits 18 values of 1000000 bytes; expect clients done within 2s; \
+             expect 1 void step; {ANSWER}; expect 2 void steps"
+        )
+    };
+    sweep_and(1, script, |world| assert!(count(world, "snapshot reloaded") >= 3));
+}
+
+#[test]
+fn a_replica_that_has_saved_a_void_command_stops_and_rejoins_without_its_state() {
+    let script = |_| {
+        format!(
+            "suspicion after 400ms; 3 durable acceptors; 1 proposer; commands may fail until a release applies them; \
+             replica 3 has the fix; 3 replicas; {OPENING}; replica 1 is cut off; replica 2 is cut off; \
+             the next 1 plain values and ticks fail; client 11 submits 1 value; pass 100ms; replica 3 is cut off; \
+             end replica 3; pass 1s; heal; pass 9s; expect 1 void step; revive replica 3; {ANSWER}"
+        )
+    };
+    sweep_and(1, script, |world| assert_eq!(count(world, "halted with a void step saved"), 1));
+}
+
+#[test]
+fn a_failure_in_a_dispute_leaves_the_answers_with_the_same_replica() {
+    let script = |_| {
+        format!(
+            "{NODES}; 2 replicas; {OPENING}; replica 2 drifts by 1; client 11 submits 1 value; pass 3s; \
+             expect one state answers within 2s; replicas must go on; replica 2 gets 5 reads; \
+             replica 1 gets 3 bad calls; replicas get 20 calls and reads; pass 3s; expect 3 void steps; \
+             expect one state answers within 2s"
+        )
+    };
+    sweep_and(2, script, |world| assert_eq!(count(world, "step undone"), 6));
+}
+
+#[test]
+fn replicas_whose_first_batch_fails_hear_each_other_and_go_on() {
+    let script = |_| {
+        format!(
+            "suspicion after 400ms; 3 durable acceptors; 1 proposer; commands may fail until a release applies them; \
+             2 replicas; {OPENING}; replicas must go on; replica 2 is cut off; replica 1 gets 1 bad call; pass 100ms; \
+             crash replicas; heal; revive replica 1; revive replica 2; {ANSWER}; expect 1 void step"
+        )
+    };
+    sweep_and(2, script, |world| assert_eq!(count(world, "step failed"), 3));
+}
+
+/// The measurement behind the manual's figure. Each kill hits one node, which returns after a second.
+#[test]
+#[ignore = "takes minutes"]
+fn few_kills_stop_a_service_with_one_failure_a_minute() {
+    const KILLS: u64 = 1000;
+    const KILLS_PER_RUN: u64 = 6;
+    let (mut stops, mut failures) = (0, 0);
+    for seed in 0..KILLS.div_ceil(KILLS_PER_RUN) {
+        let (mut chance, mut world) =
+            (Chance::new(seed), run_seed(seed, &format!("{NODES}; 3 replicas; {OPENING}")));
+        let mut events: Vec<(u64, String)> =
+            vec![(chance.below(60_000_000), "replicas get 1 bad call".into())];
+        events.extend((0..300).map(|_| (chance.below(60_000_000), "replicas get 1 call".into())));
+        for kill in 0..KILLS_PER_RUN.min(KILLS - seed * KILLS_PER_RUN) {
+            let (at, id) = (kill * 10_000_000 + chance.below(1_000_000), 1 + chance.below(3));
+            events.push((at, format!("crash acceptor {id}")));
+            events.push((at + 1_000_000, format!("revive acceptor {id}; revive replica {id}")));
+        }
+        events.sort();
+        let mut now = 0;
+        let steps = events
+            .iter()
+            .map(|(at, what)| format!("pass {}us; {what}; ", at - std::mem::replace(&mut now, *at)));
+        let script = Script::parse(&(steps.collect::<String>() + ANSWER)).unwrap();
+        world.run(&script).unwrap_or_else(|failure| panic!("seed {seed}: {failure}"));
+        stops += u64::from(count(&world, "replica halted") > 0);
+        failures += u64::from(count(&world, "step failed") > 0);
+    }
+    println!("{stops} of {KILLS} kills have stopped the service, in which {failures} commands have failed");
+    assert!(stops <= KILLS / 100);
+}

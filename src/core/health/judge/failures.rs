@@ -1,0 +1,81 @@
+//! Commands and timers that fail.
+
+use super::ClusterJudge;
+use crate::text::counted;
+use alloc::collections::BTreeMap;
+use alloc::format;
+use alloc::vec::Vec;
+use wire::Role;
+
+impl ClusterJudge<'_> {
+    pub(super) fn failures(&mut self) {
+        let (mut recent, mut waiting) = (BTreeMap::new(), BTreeMap::<_, Vec<_>>::new());
+        for process in self.cluster.live(Role::Learner, self.now) {
+            let Some(replica) = &process.replica else { continue };
+            let failures = replica.report.failures();
+            if let Some(awaited) = failures.awaited {
+                waiting.entry(awaited).or_default().push(process);
+            }
+            // Each replica counts from its own start, so the oldest has seen the most.
+            if failures.is_recent && failures.commands + failures.timers > 0 {
+                let most =
+                    recent.entry(replica.service.map(|report| report.service)).or_insert((process, failures));
+                if failures.commands + failures.timers > most.1.commands + most.1.timers {
+                    *most = (process, failures);
+                }
+            }
+        }
+        for (awaited, replicas) in waiting {
+            self.findings.problem(
+                "vote-missing",
+                format!(
+                    "a command has failed on {}, and the service waits for the vote of replica {awaited}",
+                    self.labels(replicas)
+                ),
+                format!(
+                    "if replica {awaited} is cut off or hangs, bring it back without a restart. Otherwise the others \
+                     stop within 30 s, and need a release that applies or rejects the command"
+                ),
+            );
+        }
+        for (process, failures) in recent.into_values() {
+            self.findings.warning(
+                "commands-fail",
+                format!(
+                    "{} and {} have failed since replica {} started, the latest within ten minutes",
+                    counted(failures.commands, "command", "commands"),
+                    counted(failures.timers, "timer", "timers"),
+                    self.name(process)
+                ),
+                "its log has the errors. Fix the code, or reject such commands, because each failure costs a restore \
+                 of the state",
+            );
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::health::scene::Scene;
+    use wire::FailureReport;
+
+    fn scene_with(failures: FailureReport) -> Scene {
+        let mut scene = Scene::healthy();
+        scene.replica(1, |report| report.set_failures(failures));
+        scene.replica(2, |report| report.set_failures(FailureReport { commands: 1, ..failures }));
+        scene
+    }
+
+    #[test]
+    fn only_recent_failures_get_a_warning() {
+        let failures = FailureReport { commands: 7, timers: 1, is_recent: true, awaited: None };
+        assert_eq!(scene_with(failures).warnings(), ["commands-fail"]);
+        assert!(scene_with(FailureReport { is_recent: false, ..failures }).warnings().is_empty());
+    }
+
+    #[test]
+    fn a_service_that_waits_names_the_missing_vote() {
+        let scene = scene_with(FailureReport { awaited: Some(3), ..FailureReport::default() });
+        assert!(scene.told("vote-missing").0.ends_with("the vote of replica 3"));
+    }
+}
