@@ -75,7 +75,7 @@ jobs:
         with:
           persist-credentials: false
       - run: cargo build --locked
-      - run: cargo test --locked --no-fail-fast --lib -p paxos-codec -p paxos-core -p paxos-engine
+      - run: cargo test --locked --no-fail-fast --lib -p paxos-codec -p paxos-core -p paxos-replica -p paxos-admin -p paxos-engine
       - run: scripts/demo.sh 10000
         env:
           PAXOS_BIN: ${{ github.workspace }}/target/debug/paxos

@@ -6,7 +6,7 @@ BEGIN { causes = split("the four roles;callers and `apply`;packets, checksums an
 
 function cause_of(name) {
     if (name ~ /twox_hash|paxos_codec|::fragments::|^_*mem(cpy|move|set|cmp)/) return 3
-    if (name ~ /::replica::|^<?counts::cluster/) return 2
+    if (name ~ /[:_]replica::|^<?counts::cluster/) return 2
     return name ~ /^<?paxos_core::protocol/ ? 1 : 4
 }
 

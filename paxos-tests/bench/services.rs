@@ -8,10 +8,10 @@ use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::safety::deliver::ValueFormat;
 use paxos_core::protocol::safety::value_list::ValueOrigin;
 use paxos_core::protocol::{LogSizes, Setup};
-use paxos_core::replica::calls::{Calls, Refusal};
-use paxos_core::replica::envelope::{Context, Envelope};
-use paxos_core::replica::service::Machine;
-use paxos_core::replica::{self, Service, WINDOW};
+use paxos_replica::calls::{Calls, Refusal};
+use paxos_replica::envelope::{Context, Envelope};
+use paxos_replica::service::Machine;
+use paxos_replica::{Replica, Service, WINDOW};
 use rustix::time::{ClockId, clock_gettime};
 use std::hint::black_box;
 use std::io::{self, Read};
@@ -161,7 +161,7 @@ fn unused(count: u64) -> bool {
 /// The sender and the service each look for an envelope, and the replica for a position to compare.
 fn command_cost(count: u64) -> f64 {
     let mut service = Service::new(Counter::default()).unwrap();
-    let mut core = replica::Replica::new(Default::default(), service.needs(), u64::MAX);
+    let mut core = Replica::new(Default::default(), service.needs(), u64::MAX);
     let mut reply = Vec::new();
     cpu_each(count, |at| {
         let (origin, command) = black_box((origin(at), &COMMAND[..]));
@@ -190,7 +190,7 @@ fn turn_cost(count: u64) -> f64 {
     };
     let (mut learner, mut service) =
         (Learner::new(setup, ValueFormat::List, None), Service::new(Counter::default()).unwrap());
-    let mut core = replica::Replica::new(Default::default(), service.needs(), u64::MAX);
+    let mut core = Replica::new(Default::default(), service.needs(), u64::MAX);
     let (calls, clock) = (std::sync::Mutex::new(Calls::default()), paxos_engine::clock::Clock::start());
     cpu_each(count, |_| {
         let (now, learner) = (clock.now(), black_box(&mut learner));

@@ -2,7 +2,7 @@
 //! for programs.
 
 use anstyle::{AnsiColor, Style};
-pub use paxos_core::health::finding::{Finding, Findings, Severity, problems};
+pub use paxos_core::finding::{Finding, Findings, Severity, problems};
 use paxos_core::text::{grouped, wrap};
 pub use paxos_watch::json::finding_objects as json;
 use std::collections::BTreeMap;

@@ -30,7 +30,7 @@ use jiff::Zoned;
 use jiff::civil::{DateTime, Time};
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::{Offset, TimeZone};
-use paxos_core::procedures::archive::Timestamp;
+use paxos_admin::procedures::archive::Timestamp;
 use paxos_core::protocol::safety::value_list::Position;
 use std::time::Duration;
 use wire::syntax::duration;

@@ -53,7 +53,7 @@ fn no_module_imports_a_higher_one() {
         let modules: Vec<_> = file.trim_end_matches(".rs").trim_end_matches("/mod").split('/').collect();
         let allowed = &layers[..=layers.iter().position(|layer| *layer == modules[0]).unwrap()];
         for import in imports(&std::fs::read_to_string(path).unwrap(), modules.len()) {
-            if import != "pure_std" && !allowed.contains(&import) {
+            if !allowed.contains(&import) {
                 upward.push(format!("{file} imports {import}"));
             }
         }

@@ -22,7 +22,7 @@ use crate::stats::Stats;
 use crate::status::Reporter;
 use paxos_core::driver::guard::SOCKETS;
 use paxos_core::driver::{Driver, ReceiveBuffers};
-use paxos_core::health::hearing::Hearing;
+use paxos_core::hearing::Hearing;
 use paxos_core::protocol::{Nanos, Notice};
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -106,7 +106,7 @@ impl RoleSockets {
                 driver.host_mut().settings = self.conf.shared_text(
                     &list.planned(),
                     self.me.id,
-                    paxos_core::procedures::settings_query::SETTINGS_MAX,
+                    paxos_core::settings_query::SETTINGS_MAX,
                 );
             }
         }

@@ -2,11 +2,11 @@
 
 use crate::reports::{self, Reporter};
 use crate::{Report, ReportRequests, StartError, refused, spawn};
+use paxos_admin::health::cluster::ClusterView;
+use paxos_admin::health::judge::judge;
+use paxos_admin::health::readiness::{Demand, readiness};
 use paxos_broadcast::Config;
 use paxos_broadcast::program_log as log;
-use paxos_core::health::cluster::ClusterView;
-use paxos_core::health::judge::judge;
-use paxos_core::health::readiness::{Demand, readiness};
 use paxos_core::protocol::Nanos;
 use paxos_watch::watcher::Watcher;
 use paxos_watch::{json, metrics};

@@ -1,6 +1,6 @@
 //! Compares `keep` and `cache` with the disk and the memory that an acceptor has.
 
-use paxos_core::health::finding::Severity;
+use paxos_core::finding::Severity;
 use paxos_core::limits::{KEPT_FOR_LEARNERS, SEGMENT};
 use paxos_engine::conf::{Conf, size_text};
 use paxos_engine::disk::files;

@@ -16,7 +16,7 @@ use core::net::SocketAddr;
 use core::ops::Deref;
 use core::time::Duration;
 use paxos_core::driver::{Driver, ReceiveBuffers};
-use paxos_core::health::hearing::Hearing;
+use paxos_core::hearing::Hearing;
 use paxos_core::limits::PACKET_COST;
 use paxos_core::node::{DiskJob, HostedRole, Node};
 use paxos_core::protocol::acceptor::Acceptor;

@@ -3,7 +3,7 @@
 //! With a key, a process must answer a question before its reports count, and a listener limits
 //! the rate of its questions. In a crowd, some guests therefore appear several periods late.
 
-use paxos_core::health::cluster::HeardPacket;
+use paxos_admin::health::cluster::HeardPacket;
 use paxos_core::limits::{CROWD, WATCH_PROCESSES};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -3,7 +3,7 @@
 use super::listen::StatusListener;
 use super::services::ServiceReader;
 use super::successor;
-use paxos_core::health::cluster::ClusterView;
+use paxos_admin::health::cluster::ClusterView;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_engine::conf::Conf;

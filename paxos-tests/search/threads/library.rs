@@ -46,6 +46,6 @@ pub mod embed {
     use crate::stand_ins::{Config, transfer};
     use crate::sync::{self, lock, spawn};
     use paxos_core::protocol::safety::value_list::Position;
-    use paxos_core::replica::Timers;
-    use paxos_core::replica::events::Emission;
+    use paxos_replica::Timers;
+    use paxos_replica::events::Emission;
 }

@@ -6,9 +6,9 @@ use paxos_engine::reactor::Conf;
 pub struct Config(pub Conf);
 
 pub mod typed {
-    use paxos_core::replica::RequestId;
-    use paxos_core::replica::calls::Command;
-    use paxos_core::replica::service::CommandRules;
+    use paxos_replica::RequestId;
+    use paxos_replica::calls::Command;
+    use paxos_replica::service::CommandRules;
     use std::borrow::Cow;
 
     pub enum Codec {}
@@ -52,7 +52,7 @@ pub mod typed {
 }
 
 pub mod transfer {
-    pub type Download = paxos_core::replica::snapshot::SnapshotHead;
+    pub type Download = paxos_replica::snapshot::SnapshotHead;
     pub type SharedSecrets = std::sync::Arc<()>;
 }
 
@@ -95,8 +95,8 @@ pub mod peers {
 pub mod saver {
     use crate::embed::{ComparisonJob, Failure, Snapshot};
     use paxos_core::protocol::safety::value_list::Position;
-    use paxos_core::replica::snapshot::SnapshotHead;
-    use paxos_core::replica::store::{Displaced, StoredState};
+    use paxos_replica::snapshot::SnapshotHead;
+    use paxos_replica::store::{Displaced, StoredState};
     use std::path::{Path, PathBuf};
 
     #[derive(Default)]

@@ -3,8 +3,8 @@
 use super::seeds;
 use super::traces::{Poor, explained, explored, traced_aloud};
 use paxos_core::protocol::safety::value_list::Position;
-use paxos_core::replica::envelope::{Context, DoorMark, Envelope, ShapeNote, Validation};
-use paxos_core::replica::{RequestId, Scope};
+use paxos_replica::envelope::{Context, DoorMark, Envelope, ShapeNote, Validation};
+use paxos_replica::{RequestId, Scope};
 use paxos_sim::check::CheckedLog;
 use paxos_sim::{Explorer, Script, Story, Watch};
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! A replica's directory on a real file system.
 
-use paxos_core::replica::store::Directory;
 use paxos_engine::disk::files::{FileLock, create_private, open_lock};
+use paxos_replica::store::Directory;
 use rustix::fs::{FlockOperation, flock, statvfs};
 use rustix::io::Errno;
 use std::fs::{self, File};
@@ -78,7 +78,7 @@ impl Directory for SnapshotDirectory {
 mod tests {
     use super::*;
     use crate::Position;
-    use paxos_core::replica::store::{Displaced, SnapshotStore, StoredState};
+    use paxos_replica::store::{Displaced, SnapshotStore, StoredState};
     use twox_hash::XxHash3_64;
 
     type Store = SnapshotStore<SnapshotDirectory>;

@@ -4,9 +4,9 @@ pub use super::directory::SnapshotDirectory;
 pub use super::replay::files::ArchiveFiles;
 
 use super::transfer::{self, Secrets};
-use paxos_core::replica::SILENCE_MAX;
-use paxos_core::replica::snapshot::SnapshotReader;
 use paxos_engine::conf::Conf;
+use paxos_replica::SILENCE_MAX;
+use paxos_replica::snapshot::SnapshotReader;
 use std::io::{self, ErrorKind, Read};
 use std::net::SocketAddr;
 use std::time::Duration;

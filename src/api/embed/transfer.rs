@@ -20,13 +20,13 @@
 //! capture. It does so only once, in case the file is damaged.
 
 use super::{Snapshot, lock, spawn};
-use paxos_core::replica::SILENCE_MAX;
-use paxos_core::replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use paxos_engine::clock;
 use paxos_engine::conf::Conf;
 use paxos_engine::logging as log;
 use paxos_engine::signals::{ProgramStream, spawn_thread};
 use paxos_engine::system::tcp;
+use paxos_replica::SILENCE_MAX;
+use paxos_replica::snapshot::{SnapshotHead, SnapshotReader, SnapshotWriter};
 use rustix::net::sockopt;
 use rustix::net::{Shutdown, shutdown};
 use std::io::{self, ErrorKind, Read, Write};

@@ -2,7 +2,7 @@
 
 use paxos_core::protocol::json_line;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::envelope::Envelope;
+use paxos_replica::envelope::Envelope;
 
 /// A value that is decided.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -3,10 +3,10 @@
 use super::deploy;
 use crate::embed::{Codec, Hosted, StateMachine, Typed, typed};
 use paxos_core::protocol::safety::value_list::ValueOrigin;
-use paxos_core::replica::Service;
-use paxos_core::replica::envelope::{Change, Context, Envelope};
-use paxos_core::replica::events::EventTail;
-use paxos_core::replica::service::Contract;
+use paxos_replica::Service;
+use paxos_replica::envelope::{Change, Context, Envelope};
+use paxos_replica::events::EventTail;
+use paxos_replica::service::Contract;
 use paxos_sim::service::{DIFFERENCE, Subject};
 use std::any::Any;
 use std::rc::Rc;

@@ -4,8 +4,8 @@ use super::audit::{
     Factory, Order, STRIDE, Specimen, command, compare_replies, report, restore, with_upgrade,
 };
 use paxos_core::protocol::safety::value_list::ValueOrigin;
-use paxos_core::replica::envelope::{Declaration, Envelope, ShapeNote};
-use paxos_core::replica::events::Emission;
+use paxos_replica::envelope::{Declaration, Envelope, ShapeNote};
+use paxos_replica::events::Emission;
 use serde_json::Value;
 
 const PREVIOUS: &str = "the previous version";

@@ -1,4 +1,4 @@
-//! `paxos backup`: the sockets and files for [`paxos_core::procedures::backup`].
+//! `paxos backup`: the sockets and files for [`paxos_admin::procedures::backup`].
 
 pub mod archive;
 mod follow;
@@ -15,9 +15,9 @@ use super::{complain, load, print};
 use clap::Args;
 use indicatif::HumanBytes;
 use output::Output;
-use paxos_core::procedures::backup::contents::{Contents, Origin};
-use paxos_core::procedures::backup::{Action, Backup, BackupError, BackupOptions};
-use paxos_core::procedures::restore::verify;
+use paxos_admin::procedures::backup::contents::{Contents, Origin};
+use paxos_admin::procedures::backup::{Action, Backup, BackupError, BackupOptions};
+use paxos_admin::procedures::restore::verify;
 use paxos_core::protocol::learner::Learner;
 use paxos_engine::clock::nanos;
 use paxos_engine::conf::Conf;

@@ -4,7 +4,7 @@ use super::error::{CommandError, ExitStatus};
 use super::ready::await_ready;
 use super::{complain, load, print};
 use clap::{Args, Subcommand};
-use paxos_core::health::readiness::Demand;
+use paxos_admin::health::readiness::Demand;
 use paxos_engine::conf::{self, Conf};
 use paxos_engine::members::{self, MemberChange, MemberOutcome};
 use std::path::PathBuf;

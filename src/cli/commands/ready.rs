@@ -4,7 +4,7 @@ use super::error::{CommandError, ExitStatus};
 use super::node_name::{load_node, read_id};
 use crate::watch::watcher::Watcher;
 use clap::Args;
-use paxos_core::health::readiness::{Demand, readiness};
+use paxos_admin::health::readiness::{Demand, readiness};
 use paxos_engine::conf::{self, Conf};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;

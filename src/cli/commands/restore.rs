@@ -11,11 +11,11 @@ use super::recover::stopped::StoppedAcceptor;
 use super::{CommandError, complain, print};
 use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
-use paxos_broadcast::state::SnapshotDirectory;
-use paxos_core::journal::Journal;
-use paxos_core::procedures::restore::{
+use paxos_admin::procedures::restore::{
     RestoreError, RestoreOptions, RestoreTarget, restore_verified, verify,
 };
+use paxos_broadcast::state::SnapshotDirectory;
+use paxos_core::journal::Journal;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::conf::{Conf, description};
 use paxos_engine::disk::files::{Files, create_private};

@@ -1,6 +1,6 @@
 //! Other senders to the groups: processes of clusters, and foreign programs.
 
-use paxos_core::health::strangers::{self, Stranger, StrangerReason};
+use paxos_admin::health::strangers::{self, Stranger, StrangerReason};
 use paxos_core::limits::DOCTOR_PROCESSES;
 use paxos_core::protocol::Nanos;
 use std::net::SocketAddr;

@@ -3,7 +3,7 @@
 use super::course::Course;
 use super::source::{ClockOffset, DoctorRecord};
 use super::strangers::HeardProcess;
-use paxos_core::health::strangers::Stranger;
+use paxos_admin::health::strangers::Stranger;
 use paxos_core::protocol::Nanos;
 use std::net::{IpAddr, SocketAddr};
 use wire::address::address_of;

@@ -2,7 +2,7 @@
 
 use super::columns::{TableColumn, fit, number, words};
 use super::table::{bound_cell, key_cell, service_cell};
-use paxos_core::health::cluster::ObservedNode;
+use paxos_admin::health::cluster::ObservedNode;
 use paxos_core::protocol::Nanos;
 use paxos_core::text::{bytes, grouped, span};
 use std::time::Duration;
@@ -55,7 +55,7 @@ fn cells(node: &ObservedNode<'_>, now: Nanos) -> [String; COLUMNS.len()] {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::health::scene::{S, Scene};
+    use paxos_admin::health::scene::{S, Scene};
 
     #[test]
     fn a_leader_whose_acceptor_is_not_heard_still_leads() {

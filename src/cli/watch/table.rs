@@ -4,8 +4,8 @@ use super::columns::{TableColumn, fit, number, words};
 use super::nodes::node_lines;
 use crate::finding::{self, Finding};
 use anstyle::{AnsiColor, Style};
-use paxos_core::health::cluster::{ClusterView, ListedProcess};
-use paxos_core::health::process::{ObservedProcess, ObservedReplica};
+use paxos_admin::health::cluster::{ClusterView, ListedProcess};
+use paxos_admin::health::process::{ObservedProcess, ObservedReplica};
 use paxos_core::protocol::Nanos;
 use paxos_core::text::{abridged, bytes, counted, grouped, list, micros, rate, span, wrap};
 use std::fmt::{self, Write};
@@ -338,7 +338,7 @@ pub(super) fn bound_cell(status: &wire::ProcessStatus) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::health::scene::{S, Scene};
+    use paxos_admin::health::scene::{S, Scene};
 
     fn told(scene: &Scene) -> String {
         told_within(scene, None)

@@ -1,7 +1,7 @@
 //! What the table, the JSON object and the metrics show of one and the same cluster.
 
 use super::{json, metrics, table};
-use paxos_core::health::scene::{S, Scene};
+use paxos_admin::health::scene::{S, Scene};
 use wire::{ReplicaCondition, Role};
 
 #[test]

@@ -7,9 +7,9 @@ use super::table::{Rows, listed, needs_attention, process_lines};
 use super::watcher::Watcher;
 use crate::finding::{self, Finding, Severity, with_advice};
 use crate::interrupt::is_interrupted;
-use paxos_core::health::cluster::{ClusterView, ListedProcess};
-use paxos_core::health::judge::judge;
-use paxos_core::health::process::ObservedProcess;
+use paxos_admin::health::cluster::{ClusterView, ListedProcess};
+use paxos_admin::health::judge::judge;
+use paxos_admin::health::process::ObservedProcess;
 use paxos_core::protocol::Nanos;
 use paxos_core::text::{counted, grouped, rate, span};
 use ratatui::Frame;
@@ -337,7 +337,7 @@ fn draw_events(frame: &mut Frame, area: Rect, cluster: &ClusterView, now: Nanos)
 #[cfg(test)]
 mod tests {
     use super::*;
-    use paxos_core::health::scene::{S, Scene};
+    use paxos_admin::health::scene::{S, Scene};
     use ratatui::Terminal;
     use ratatui::backend::TestBackend;
 

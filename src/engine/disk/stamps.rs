@@ -1,4 +1,4 @@
-//! The files that hold a directory's [stamp and markers](paxos_core::procedures::start).
+//! The files that hold a directory's [stamp and markers](paxos_core::start).
 //!
 //! ```text
 //! DIR/stamp                     IDENTITY NUMBER, and a line for the predecessor
@@ -29,7 +29,7 @@ use crate::clock::random;
 use crate::conf::package::Package;
 use crate::conf::rewrite::replace_file;
 use crate::system::disk::{file_system_id, mounts_of};
-use paxos_core::procedures::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
+use paxos_core::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use std::{fs, io};

@@ -1,4 +1,4 @@
-//! Gathers the facts for the [decision at a start](paxos_core::procedures::start), and acts on it.
+//! Gathers the facts for the [decision at a start](paxos_core::start), and acts on it.
 
 use super::founded::marker_stems;
 use super::history;
@@ -7,7 +7,7 @@ use super::storage::Unopened;
 use crate::clock::random;
 use crate::conf::Conf;
 use crate::logging as log;
-use paxos_core::procedures::start::{Clearance, DirectoryStamp, LastStart, StartFacts};
+use paxos_core::start::{Clearance, DirectoryStamp, LastStart, StartFacts};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{env, thread};

@@ -11,7 +11,7 @@ use crate::logging as log;
 use crate::net::interface::{self, IpVersion};
 use crate::net::key_file::KeyFile;
 use crate::net::{placement, sockets};
-use paxos_core::procedures::settings_query::SettingsQuery;
+use paxos_core::settings_query::SettingsQuery;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs, UdpSocket};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};

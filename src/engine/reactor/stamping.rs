@@ -1,4 +1,4 @@
-//! Records a start that had to [wait for its peers](paxos_core::procedures::start::Clearance), and the end.
+//! Records a start that had to [wait for its peers](paxos_core::start::Clearance), and the end.
 
 use super::Reactor;
 use crate::disk::acceptor_start::AcceptorStart;

@@ -16,7 +16,7 @@ use crate::stats::Stats;
 use crate::status::Reporter;
 use paxos_core::driver::roster::Roster;
 use paxos_core::driver::{Driver, DriverOptions};
-use paxos_core::health::hearing::Hearing;
+use paxos_core::hearing::Hearing;
 use paxos_core::limits::AUTO_IDS;
 use paxos_core::protocol::{LogSizes, Setup, listens_to};
 use std::path::Path;

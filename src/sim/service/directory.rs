@@ -2,7 +2,7 @@
 
 use crate::Chance;
 use crate::file_faults::{DataFile, FileFault};
-use paxos_core::replica::store::{CURRENT, Directory, PREVIOUS};
+use paxos_replica::store::{CURRENT, Directory, PREVIOUS};
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind, Read, Write};

@@ -3,8 +3,8 @@
 //! Releases differ in which callbacks fail. So states differ for a while in the steps that had no effect on them,
 //! their [`Omissions`]. The model compares only states with the same omissions, and the [`Ledger`] judges those.
 
-use paxos_core::replica::Note;
-use paxos_core::replica::service::{Step, ValueId};
+use paxos_replica::Note;
+use paxos_replica::service::{Step, ValueId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 

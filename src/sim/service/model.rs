@@ -6,9 +6,9 @@ use super::typed::{ADDRESSED, Decoders};
 use crate::chance::{Chance, mix};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::envelope::Envelope;
-use paxos_core::replica::service::{Step, Unsupported, ValueId};
-use paxos_core::replica::{Note, RequestId};
+use paxos_replica::envelope::Envelope;
+use paxos_replica::service::{Step, Unsupported, ValueId};
+use paxos_replica::{Note, RequestId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 

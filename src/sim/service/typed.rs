@@ -6,7 +6,7 @@
 
 use super::failing::REFUSED;
 use super::subject::{Release, hash};
-use paxos_core::replica::service::{CommandOutcome, CommandRules, Translation};
+use paxos_replica::service::{CommandOutcome, CommandRules, Translation};
 
 /// The reply of a release that cannot decode a command.
 pub const UNDECODABLE: &[u8] = b"undecodable";

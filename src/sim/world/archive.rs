@@ -12,15 +12,15 @@ use crate::process::{Process, Program, learner_of};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::State;
 use claims::Claims;
-use paxos_core::limits::MS;
-use paxos_core::node::HostedRole;
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     ArchiveFile, ArchiveSource, Archiver, ArchiverAction, ArchiverOptions, ArchiverWarning, Flaw, Intervals,
     Now, Retention, Timestamp,
 };
-use paxos_core::procedures::backup::{TransferEvent, TransferId};
+use paxos_admin::procedures::backup::{TransferEvent, TransferId};
+use paxos_core::limits::MS;
+use paxos_core::node::HostedRole;
 use paxos_core::protocol::{Nanos, Stop};
-use paxos_core::replica::store::Directory;
+use paxos_replica::store::Directory;
 use std::cell::Cell;
 use std::io::{self, Cursor, Read};
 use wire::Role;

@@ -10,20 +10,20 @@ use crate::network::Who;
 use crate::process::{Process, Program, learner_of};
 use crate::service::subject::Image;
 use core::net::SocketAddr;
+use paxos_admin::procedures::backup::contents::{Contents, pack_state, service_of, unpack_head};
+use paxos_admin::procedures::backup::file::{BackupReader, Sink};
+use paxos_admin::procedures::backup::{
+    Action, Backup, BackupError, BackupOptions, TransferEvent, TransferId, Warning,
+};
+use paxos_admin::procedures::restore::verify;
+use paxos_admin::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::journal::Owner;
 use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;
-use paxos_core::procedures::backup::contents::{Contents, pack_state, service_of, unpack_head};
-use paxos_core::procedures::backup::file::{BackupReader, Sink};
-use paxos_core::procedures::backup::{
-    Action, Backup, BackupError, BackupOptions, TransferEvent, TransferId, Warning,
-};
-use paxos_core::procedures::restore::verify;
-use paxos_core::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::protocol::learner::Learner;
 use paxos_core::protocol::{Nanos, Stop};
-use paxos_core::replica::snapshot::{SnapshotReader, SnapshotWriter};
-use paxos_core::replica::store::{CURRENT, Directory, EARLY, PREVIOUS};
+use paxos_replica::snapshot::{SnapshotReader, SnapshotWriter};
+use paxos_replica::store::{CURRENT, Directory, EARLY, PREVIOUS};
 use std::io::{self, Read, Write};
 use wire::Role;
 

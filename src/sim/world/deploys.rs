@@ -10,8 +10,8 @@ use crate::service::storage::ReplicaDisk;
 use crate::service::subject::Image;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
-use paxos_core::replica::Status;
-use paxos_core::replica::service::{FIRST_VERSION, version_of};
+use paxos_replica::Status;
+use paxos_replica::service::{FIRST_VERSION, version_of};
 
 /// A replica that was idle for this long has saved its whole state, if its peers have confirmed that in time.
 const IDLE: Nanos = 5_000 * MS;

@@ -12,7 +12,7 @@ use crate::script::Evolve;
 use crate::service::subject::{Image, Live, Release};
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
-use paxos_core::replica::envelope::{Change, Envelope, ShapeNote};
+use paxos_replica::envelope::{Change, Envelope, ShapeNote};
 use wire::{Role, ServiceName};
 
 /// How much a rebase may add to cluster time, because readings take time.

@@ -12,7 +12,7 @@ use crate::service::subject::{Image, written};
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
-use paxos_core::replica::{FailedStep, Halt, Status};
+use paxos_replica::{FailedStep, Halt, Status};
 use std::collections::{BTreeMap, VecDeque};
 
 /// A stop takes half a minute, and a timer that has failed fires again after a minute.

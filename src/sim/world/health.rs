@@ -18,11 +18,11 @@ use crate::service::callers::Ask;
 use crate::stream::Shape;
 pub(super) use listening::host_of;
 use listening::{OUTSIDE, Vantage};
-use paxos_core::health::finding::{Finding, Remedy, Severity};
-use paxos_core::health::pulse::STUCK_AFTER;
-use paxos_core::health::readiness::{Demand, readiness};
+use paxos_admin::health::readiness::{Demand, readiness};
+use paxos_core::finding::{Finding, Remedy, Severity};
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, Stop};
+use paxos_core::pulse::STUCK_AFTER;
 use std::collections::BTreeSet;
 use wire::{ProcessId, Role};
 

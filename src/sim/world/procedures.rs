@@ -10,18 +10,18 @@ use crate::failure::{Failure, hold};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::model::State;
 use crate::service::subject::{Image, Live};
-use paxos_core::journal::{Journal, Owner};
-use paxos_core::limits::MS;
-use paxos_core::procedures::recover::{RecoverError, RecoveryRun, Survey};
-use paxos_core::procedures::restore::{
+use paxos_admin::procedures::recover::{RecoverError, RecoveryRun, Survey};
+use paxos_admin::procedures::restore::{
     BackupSource, RestoreError, RestoreOptions, RestoreTarget, restore, verify,
 };
-use paxos_core::procedures::stopped::StoppedLog;
+use paxos_admin::procedures::stopped::StoppedLog;
+use paxos_core::journal::{Journal, Owner};
+use paxos_core::limits::MS;
 use paxos_core::protocol::acceptor::Supersession;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, NoRecovery, Recovery, Restoration};
 use paxos_core::protocol::safety::succession::Fork;
-use paxos_core::replica::store::{Directory, SnapshotStore};
+use paxos_replica::store::{Directory, SnapshotStore};
 use std::io::{self, Cursor};
 use std::net::SocketAddr;
 use wire::{Batch, Layout, ListedNode, Role, ServiceName, TRAILER_LEN};

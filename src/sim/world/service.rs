@@ -16,7 +16,7 @@ use crate::service::storage::ReplicaDisk;
 use paxos_core::limits::MS;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_core::protocol::{Nanos, Stop};
-use paxos_core::replica::Note;
+use paxos_replica::Note;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use wire::Role;

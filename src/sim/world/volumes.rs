@@ -1,6 +1,6 @@
 //! Each acceptor's disk is a volume, which may come late, be replaced, or return as an old copy.
 //!
-//! Every start takes the [real decision](paxos_core::procedures::start). If that trusts the wrong
+//! Every start takes the [real decision](paxos_core::start). If that trusts the wrong
 //! directory, the acceptor recalls less than it has confirmed, and the checker of memories objects.
 
 use super::World;
@@ -9,10 +9,10 @@ use crate::check::durable::Shadow;
 use crate::disk::Disk;
 use crate::failure::Failure;
 use crate::script::VolumeFate;
-use paxos_core::procedures::start::{
+use paxos_core::protocol::safety::memory::Memory;
+use paxos_core::start::{
     Clearance, DirectoryStamp, Generation, LastStart, Predecessor, StartFacts, VolumeState, is_empty,
 };
-use paxos_core::protocol::safety::memory::Memory;
 use wire::ProcessId;
 
 /// The stamps and the marker of one host.

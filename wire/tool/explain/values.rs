@@ -284,7 +284,7 @@ enum Envelope {
     Tick,
 }
 
-/// Skips the fields of `replica/envelope.rs` in `paxos-core`, on which this crate does not depend. A test of
+/// Skips the fields of `envelope.rs` in `paxos-replica`, on which this crate does not depend. A test of
 /// both crates keeps them in step.
 fn envelope(value: &[u8]) -> Option<Envelope> {
     const MAGIC: &[u8] = b"\xffpaxos\n";

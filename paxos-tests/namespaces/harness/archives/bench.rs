@@ -7,7 +7,7 @@ use super::{await_current, configure, start};
 use crate::process::TIMEOUT;
 use crate::sandbox::say;
 use paxos::{Config, Replay, Replica};
-use paxos_core::procedures::archive::{ArchiveFile, FileKind};
+use paxos_admin::procedures::archive::{ArchiveFile, FileKind};
 use std::collections::VecDeque;
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,10 +1,10 @@
 //! Edits to the names and the frames of a small archive. The checksums are corrected, so the parsers see them.
 
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     Archive, ArchiveFile, ArchiveSource, Departure, FileKind, Point, Timestamp,
 };
-use paxos_core::procedures::backup::contents::Contents;
-use paxos_core::procedures::backup::file::{BackupWriter, MAGIC, Sighting};
+use paxos_admin::procedures::backup::contents::Contents;
+use paxos_admin::procedures::backup::file::{BackupWriter, MAGIC, Sighting};
 use std::io::{self, Cursor};
 use std::ops::Range;
 use wire::{Batch, EntryHeader};

@@ -1,8 +1,8 @@
 //! Turns a panic or an error of the state machine into a failure that names the callback.
 
 use crate::embed::{Failure, FailureKind};
-use paxos_core::replica::Service;
-use paxos_core::replica::service::Machine;
+use paxos_replica::Service;
+use paxos_replica::service::Machine;
 use std::panic::{self, AssertUnwindSafe};
 
 pub fn run<T>(name: &str, callback: impl FnOnce() -> T) -> Result<T, Failure> {

@@ -1,6 +1,6 @@
 //! An archive or a single backup on a real file system, only for reading.
 
-use paxos_core::procedures::archive::ArchiveSource;
+use paxos_admin::procedures::archive::ArchiveSource;
 use paxos_core::text;
 use std::cell::RefCell;
 use std::fs::{self, File};

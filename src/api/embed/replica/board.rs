@@ -3,7 +3,7 @@
 use crate::embed::Error;
 use crate::embed::sync::{Mutex, lock};
 use crate::embed::wait::wake_all;
-use paxos_core::replica::events::{EventBoard, EventId, EventTail};
+use paxos_replica::events::{EventBoard, EventId, EventTail};
 use std::mem;
 use std::sync::OnceLock;
 use std::task::Waker;

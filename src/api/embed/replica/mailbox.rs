@@ -4,8 +4,8 @@ use crate::embed::sync::mpsc::{self, Receiver, Sender};
 use crate::embed::sync::{Mutex, lock};
 use crate::embed::transfer::Download;
 use crate::embed::{ComparisonJob, Error, Failure, Snapshot};
-use paxos_core::replica::snapshot::SnapshotHead;
-use paxos_core::replica::{StateDigests, UpgradeRefusal};
+use paxos_replica::snapshot::SnapshotHead;
+use paxos_replica::{StateDigests, UpgradeRefusal};
 use std::io;
 use std::net::TcpStream;
 use std::sync::Arc;
@@ -18,9 +18,9 @@ pub type Asker = Sender<(SnapshotHead, Snapshot)>;
 pub enum Message {
     Close,
     Save(Sender<Result<(), Error>>),
-    /// See [`paxos_core::replica::Replica::request_early_save`].
+    /// See [`paxos_replica::Replica::request_early_save`].
     SaveEarly(Sender<Result<(), Error>>),
-    /// See [`paxos_core::replica::Replica::upgrade`].
+    /// See [`paxos_replica::Replica::upgrade`].
     Upgrade(u32, Sender<Result<bool, UpgradeRefusal>>),
     ReloadKeys(Sender<Result<(), Error>>),
     /// The client has a new spin time, which the learner should have too.

@@ -1,7 +1,7 @@
 //! Request ids for a program that has no scheme of its own.
 
-use paxos_core::replica::RequestId;
 use paxos_engine::clock;
+use paxos_replica::RequestId;
 use std::cell::RefCell;
 use std::sync::Mutex;
 use std::time::{Duration, Instant};

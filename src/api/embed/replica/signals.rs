@@ -1,7 +1,7 @@
 //! The changes of a replica that a program can wait for.
 
 use crate::embed::wait::{Signal, wake_all};
-use paxos_core::replica::Status;
+use paxos_replica::Status;
 use std::task::Waker;
 
 /// One for each kind of wait, so that commands do not wake a task that only awaits a failure.

@@ -10,7 +10,7 @@ use super::json::{self, DEPTH_MAX, Form, chain};
 use super::schema::{Field, Schema, Type, UnknownFields, hash_types};
 use super::type_names::bare;
 use super::{additions, retirement};
-use paxos_core::replica::whole_digest;
+use paxos_replica::whole_digest;
 use serde::ser::{self, Serialize, Serializer};
 use serde_json::{Error, Result};
 use sha2::{Digest, Sha256};

@@ -2,8 +2,8 @@
 
 use super::reply::{MALFORMED, refuse};
 use crate::embed::RequestId;
-use paxos_core::replica::calls::Command;
-pub use paxos_core::replica::door::Ruling;
+use paxos_replica::calls::Command;
+pub use paxos_replica::door::Ruling;
 
 /// What a release says of a call.
 #[derive(Debug, Default, PartialEq)]

@@ -6,7 +6,7 @@ mod unseen;
 
 use super::*;
 use crate::embed::{DigestScope, StateMachine, TypedMachine};
-use paxos_core::replica::service::Standalone;
+use paxos_replica::service::Standalone;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -259,7 +259,7 @@ fn python_fits_what_release_0_5_has_recorded_for_the_same_code_and_refuses_what_
 fn a_binary_command_becomes_json_for_release_0_4_and_for_other_languages() {
     let (binary, json) = (Codec::MessagePack.encode(&Plain { count: 3 }).unwrap(), br#"{"count":3}"#);
     let service =
-        paxos_core::replica::Service::new(crate::embed::Hosted::with_type(holder::<Plain>(None))).unwrap();
+        paxos_replica::Service::new(crate::embed::Hosted::with_type(holder::<Plain>(None))).unwrap();
     let unrecorded = service.contract().unwrap();
     assert_eq!(unrecorded.admit(&binary), Ok(json.into()));
     let rules = adopt(&mut Foreign::taking(r#""any""#, ""), Some(&unrecorded.own)).unwrap().unwrap();

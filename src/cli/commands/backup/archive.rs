@@ -8,10 +8,10 @@ use crate::commands::print;
 use crate::points::{self, PositionOrTime, position_or_time};
 use clap::Args;
 use indicatif::HumanBytes;
-use paxos_broadcast::state::ArchiveFiles;
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     Archive, ArchiveError, Departure, FileKind, Flaw, Point, Shortfall, Timestamp,
 };
+use paxos_broadcast::state::ArchiveFiles;
 use paxos_engine::conf::Conf;
 use paxos_engine::text::counted;
 use std::path::Path;

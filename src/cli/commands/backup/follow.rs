@@ -17,11 +17,11 @@ use crate::interrupt;
 use crate::points::{self, Age};
 use clap::Args;
 use indicatif::HumanBytes;
-use paxos_broadcast::state::{ArchiveFiles, SnapshotDirectory};
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     ArchiveSource, Archiver, ArchiverAction, ArchiverEnd, ArchiverOptions, Catalog, DeletionCause, Intervals,
     Now, Retention,
 };
+use paxos_broadcast::state::{ArchiveFiles, SnapshotDirectory};
 use paxos_engine::clock::nanos;
 use paxos_engine::conf::{self, Conf};
 use paxos_engine::reactor::ReactorOwner;

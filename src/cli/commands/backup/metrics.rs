@@ -2,7 +2,7 @@
 //!
 //! They are times and not ages, so an alert fires also when the archiver is dead or cannot write this file.
 
-use paxos_core::procedures::archive::ArchiverHealth;
+use paxos_admin::procedures::archive::ArchiverHealth;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
 use std::{fs, io};

@@ -1,7 +1,7 @@
 //! Where a backup is written: to stdout, or to a draft that gets its name once it is complete and durable.
 
-use paxos_core::procedures::backup::contents::Contents;
-use paxos_core::procedures::backup::file::{BackupReader, MAGIC, Sink, is_of_later_release};
+use paxos_admin::procedures::backup::contents::Contents;
+use paxos_admin::procedures::backup::file::{BackupReader, MAGIC, Sink, is_of_later_release};
 use paxos_engine::stdio::output_file::{parent, sync_parent};
 use rustix::fs::{FlockOperation, flock};
 use std::fs::{self, File};

@@ -1,9 +1,9 @@
 //! A backup to read.
 
 use super::progress::ProgressFile;
+use paxos_admin::procedures::backup::file::Sink;
+use paxos_admin::procedures::restore::BackupSource;
 use paxos_broadcast::state::ArchiveFiles;
-use paxos_core::procedures::backup::file::Sink;
-use paxos_core::procedures::restore::BackupSource;
 use std::fs::File;
 use std::io::{self, IsTerminal, Seek, Write};
 use std::os::fd::AsFd;

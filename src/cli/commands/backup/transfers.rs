@@ -1,9 +1,9 @@
 //! Fetches the states of replicas, each in a thread of its own, while the log is being copied.
 
+use paxos_admin::procedures::backup::contents::{pack_state, service_of};
+use paxos_admin::procedures::backup::file::FRAME;
+use paxos_admin::procedures::backup::{TransferEvent, TransferId};
 use paxos_broadcast::state::fetch_state;
-use paxos_core::procedures::backup::contents::{pack_state, service_of};
-use paxos_core::procedures::backup::file::FRAME;
-use paxos_core::procedures::backup::{TransferEvent, TransferId};
 use paxos_engine::conf::Conf;
 use paxos_engine::poller::Poller;
 use std::collections::BTreeMap;

@@ -2,9 +2,9 @@
 
 use super::stopped::StoppedAcceptor;
 use crate::commands::error::CommandError;
+use paxos_admin::procedures::recover::RecoverError;
+use paxos_admin::procedures::stopped::StoppedLog;
 use paxos_core::journal::{Frame, Journal, LogPosition, LogPrefix};
-use paxos_core::procedures::recover::RecoverError;
-use paxos_core::procedures::stopped::StoppedLog;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::disk::files::Files;
 use paxos_engine::disk::salvage;

@@ -1,6 +1,6 @@
 //! What `paxos recover` tells the operator about the log and the states.
 
-use paxos_core::procedures::recover::{SavedState, Survey};
+use paxos_admin::procedures::recover::{SavedState, Survey};
 use paxos_core::protocol::safety::lineage::Place;
 use paxos_core::protocol::safety::memory::Remains;
 use paxos_engine::text::{counted, grouped};

@@ -2,13 +2,11 @@
 
 use crate::commands::acceptor::option_directory;
 use crate::commands::error::CommandError;
+use paxos_admin::procedures::recover::{RecoverError, SavedState, Survey};
+use paxos_admin::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::journal::{Journal, OpenError, Owner};
-use paxos_core::procedures::recover::{RecoverError, SavedState, Survey};
-use paxos_core::procedures::stopped::{StoppedLog, StoredSnapshot};
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::recovery::{Founding, NoRecovery};
-use paxos_core::replica::snapshot::SnapshotReader;
-use paxos_core::replica::store::{CURRENT, DIVERGED, EARLY, PREVIOUS};
 use paxos_engine::clock::random;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::acceptor_start::log_directory;
@@ -17,6 +15,8 @@ use paxos_engine::disk::markers::check_finished;
 use paxos_engine::disk::stopped::StoppedSegments;
 use paxos_engine::disk::storage;
 use paxos_engine::disk::volume::DataVolume;
+use paxos_replica::snapshot::SnapshotReader;
+use paxos_replica::store::{CURRENT, DIVERGED, EARLY, PREVIOUS};
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};

@@ -3,7 +3,7 @@
 use crate::commands::error::CommandError;
 use crate::commands::recover::new_cluster::{alone, names, with_voters};
 use clap::Args;
-use paxos_core::procedures::restore::VerifiedBackup;
+use paxos_admin::procedures::restore::VerifiedBackup;
 use paxos_engine::conf::{Conf, description};
 use paxos_engine::net::placement::is_here;
 use std::path::{Path, PathBuf};

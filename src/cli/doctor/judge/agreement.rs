@@ -3,7 +3,7 @@
 use crate::doctor::facts::Facts;
 use crate::doctor::survey::{Survey, SurveyedHost};
 use crate::finding::Findings;
-use paxos_core::health::strangers::{Stranger, StrangerReason};
+use paxos_admin::health::strangers::{Stranger, StrangerReason};
 use paxos_engine::conf::duration_text;
 use paxos_engine::text::list;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! A disk in memory. It does the worst that real disks do. The fuzzer of the journal has it, too.
+//! A disk in memory. It does the worst that real disks do. The fuzzer and `paxos-admin` test with it, too.
 
 use super::{Frame, Journal, Medium, SECTOR, SegmentSource, Trim};
 use std::collections::BTreeMap;

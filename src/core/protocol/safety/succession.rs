@@ -1,8 +1,8 @@
 //! How the order goes on in another cluster: `paxos migrate`.
 //!
-//! A cluster never changes its acceptors, because no quorum may mix two sets of them. Instead its log
-//! ends, and the log of another cluster goes on from there [RSM-Reconf]. `paxos migrate` has three
-//! values decided for that, as a client with an id of its own:
+//! A running cluster can change its [members](super::epochs), but not its groups or its `mtu`. To change
+//! those, its log ends, and the log of another cluster goes on from there [RSM-Reconf]. `paxos migrate` has
+//! three values decided for that, as a client with an id of its own:
 //!
 //! 1. *Reserve*, in the new log. What clients submit there does not count any more, until the log begins.
 //! 2. *End*, in the old log, with the new configuration. What is decided behind it does not count. Clients

@@ -2,7 +2,7 @@
 //! is deleted before its replacement is checked.
 //!
 //! The checks look at copies of the directory. They take their expectations from the model and the
-//! acceptors, and not from the archive's own [shortfalls](paxos_core::procedures::archive::Shortfall).
+//! acceptors, and not from the archive's own [shortfalls](paxos_admin::procedures::archive::Shortfall).
 
 use super::restores::{promised, verified};
 use crate::check::Checked;
@@ -11,12 +11,12 @@ use crate::network::Who;
 use crate::service::directory::SimulatedDirectory;
 use crate::world::World;
 use crate::world::procedures::StoredBackup;
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     Archive, ArchiveFile, ArchiveSource, Catalog, Departure, FileKind, Point, Timestamp,
 };
-use paxos_core::procedures::backup::file::BackupReader;
-use paxos_core::procedures::restore::verify;
-use paxos_core::replica::store::Directory;
+use paxos_admin::procedures::backup::file::BackupReader;
+use paxos_admin::procedures::restore::verify;
+use paxos_replica::store::Directory;
 use wire::{Role, ServiceName};
 
 #[derive(Default)]

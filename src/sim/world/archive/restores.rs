@@ -5,11 +5,11 @@ use crate::failure::{Failure, hold};
 use crate::service::directory::SimulatedDirectory;
 use crate::service::subject::Image;
 use crate::world::World;
-use paxos_core::procedures::archive::{
+use paxos_admin::procedures::archive::{
     Archive, ArchiveError, ArchiveSource, Departure, Flaw, Moment, Plan, Point, Shortfall, Span,
 };
-use paxos_core::procedures::backup::contents::unpack_head;
-use paxos_core::replica::store::Directory;
+use paxos_admin::procedures::backup::contents::unpack_head;
+use paxos_replica::store::Directory;
 use std::io::{self, Cursor};
 use std::ops::RangeInclusive;
 use wire::ServiceName;

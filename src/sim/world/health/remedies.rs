@@ -5,7 +5,7 @@ use crate::check::Checked;
 use crate::failure::hold;
 use crate::network::Who;
 use crate::script::DiskFate;
-use paxos_core::health::finding::Remedy;
+use paxos_core::finding::Remedy;
 use paxos_core::limits::MS;
 use paxos_core::protocol::Nanos;
 use wire::Role;

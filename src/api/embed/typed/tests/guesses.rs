@@ -2,7 +2,7 @@
 
 use super::unseen::Unseen;
 use super::*;
-use paxos_core::replica::service::CommandRules;
+use paxos_replica::service::CommandRules;
 
 macro_rules! types {
     ($($item:item)*) => {$(

@@ -1,0 +1,135 @@
+//! Who answers when the states differ, and no majority tells which one is right.
+//!
+//! The replica that has run the longest answers, together with those that agree with it. The others *yield*.
+//! Age is only a guess, and no replica ends because of a guess (invariant 33). So a replica that yields keeps
+//! applying and reporting, and a majority that forms later still decides.
+
+use super::{Digests, PeerDigests};
+use crate::protocol::Nanos;
+use crate::rollout::LISTENING_TIME;
+use wire::Agreement;
+
+impl Digests {
+    /// A replica that was cut off in a dispute listens for the older ones before it answers again, because their
+    /// silence has meant nothing. The dispute still expires, so that a lone survivor offers its state.
+    pub fn watch_connection(&mut self, now: Nanos, hears_majority: bool) {
+        let has_rival = || {
+            self.agreement == Agreement::Disputed
+                && self.peers.values().any(|peer| peer.older_start.is_some())
+        };
+        if !hears_majority && (self.listens_until.is_some() || has_rival()) {
+            self.listens_until = Some(now + LISTENING_TIME);
+        }
+        self.listens_until.take_if(|until| now >= *until);
+    }
+
+    /// Whether the replica yields, or does not know yet whether it must.
+    #[inline]
+    pub fn holds_answers(&self) -> bool {
+        self.yields | self.listens_until.is_some()
+    }
+
+    /// The newest digest decides that a majority shares, or that can be compared with the oldest replica's.
+    /// [`Digests::agreement`] would not do, because it is `Agreed` whenever an equal peer happens to report first.
+    pub(super) fn decide_whether_to_yield(&mut self) {
+        let Some(oldest) = self.oldest_peer() else {
+            self.yields = false;
+            return;
+        };
+        // A peer at rest keeps reporting old digests, which must not overrule a later verdict.
+        let newer = self.own.iter().take_while(|(after, _)| *after != self.judged).count();
+        let verdict = self.own.iter().take(newer + 1).find_map(|&(after, own)| {
+            let votes = self.peers.values().filter_map(|peer| peer.after(after)).chain([own]);
+            Some((after, !self.is_majority(votes, own) && oldest.after(after)? != own))
+        });
+        let presumption = (self.judged, self.yields || self.agreement == Agreement::Disputed);
+        (self.judged, self.yields) = verdict.unwrap_or(presumption);
+    }
+
+    /// The running replica that has run the longest, unless that is this one.
+    fn oldest_peer(&self) -> Option<&PeerDigests> {
+        let running = self.peers.values().filter(|peer| self.now.saturating_sub(peer.heard) < LISTENING_TIME);
+        running.filter(|peer| peer.older_start.is_some()).min_by_key(|peer| peer.older_start)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::field;
+    use super::*;
+    use crate::protocol::learner::PeerReplica;
+    use crate::protocol::safety::value_list::Position;
+    use wire::StateDigest;
+
+    /// The id of the replica under test. Peers with lower ids are older.
+    const ME: u16 = 3;
+
+    fn at(instance: u64) -> Position {
+        Position { log_id: 7, instance, index: 0 }
+    }
+
+    fn hear(digests: &mut Digests, now: Nanos, (id, instance, digest): (u16, u64, u64)) {
+        let peer = PeerReplica { id, older_start: (id < ME).then_some(id.into()) };
+        let digest = StateDigest { after: field(at(instance)), digest: digest.into() };
+        digests.hears_digests(now, peer, [digest].into_iter());
+    }
+
+    /// A replica with the digest 1 after instance 9, which has heard these ids, instances and digests.
+    fn beside(peers: &[(u16, u64, u64)]) -> Digests {
+        let mut digests = Digests::default();
+        peers.iter().for_each(|peer| hear(&mut digests, 0, *peer));
+        digests.taken(at(9), Some(1));
+        digests
+    }
+
+    #[test]
+    fn only_the_state_of_the_oldest_replica_or_of_a_majority_answers() {
+        assert!(!beside(&[(4, 9, 2), (5, 9, 3)]).yields, "it is the oldest");
+        assert!(beside(&[(2, 9, 2), (4, 9, 3)]).yields, "another one is");
+        assert!(!beside(&[(1, 9, 1), (2, 9, 2), (4, 9, 2)]).yields, "it agrees with the oldest");
+        assert!(beside(&[(1, 9, 2), (2, 9, 1), (4, 9, 2)]).yields, "it agrees with the second");
+        assert!(!beside(&[(1, 9, 2), (4, 9, 1)]).yields, "a majority is against the oldest");
+        assert!(beside(&[(1, 8, 2), (4, 9, 3)]).yields, "the state of the oldest is unknown");
+        assert!(!beside(&[(1, 8, 2)]).yields, "nothing is known to differ");
+    }
+
+    #[test]
+    fn a_replica_keeps_yielding_when_an_equal_peer_reports_first() {
+        let mut digests = beside(&[(1, 9, 2), (2, 9, 2), (4, 9, 1), (5, 9, 3)]);
+        digests.taken(at(10), Some(7));
+        hear(&mut digests, 0, (4, 10, 7));
+        assert_eq!((digests.agreement, digests.yields), (Agreement::Agreed, true));
+    }
+
+    #[test]
+    fn an_old_agreement_does_not_overrule_a_later_difference() {
+        let mut digests = beside(&[(4, 9, 1)]);
+        digests.taken(at(10), Some(7));
+        hear(&mut digests, 0, (1, 10, 8));
+        hear(&mut digests, 0, (1, 11, 8));
+        assert!(digests.yields);
+    }
+
+    #[test]
+    fn the_next_replica_takes_over_from_a_silent_one() {
+        let mut digests = beside(&[(1, 9, 2), (4, 9, 3)]);
+        digests.turn(LISTENING_TIME - 1, Some(at(9)));
+        assert!(digests.yields);
+        digests.turn(LISTENING_TIME, Some(at(9)));
+        assert!(!digests.yields);
+    }
+
+    #[test]
+    fn a_replica_that_was_cut_off_listens_before_it_answers_although_the_dispute_has_expired() {
+        let (mut digests, back) = (beside(&[(1, 9, 2)]), 10 * LISTENING_TIME);
+        for now in [2 * LISTENING_TIME, back] {
+            digests.turn(now, Some(at(9)));
+            digests.watch_connection(now, false);
+        }
+        assert_eq!((digests.agreement, digests.yields), (Agreement::Unchecked, false));
+        for (now, holds_answers) in [(back + LISTENING_TIME - 1, true), (back + LISTENING_TIME, false)] {
+            digests.watch_connection(now, true);
+            assert_eq!(digests.holds_answers(), holds_answers);
+        }
+    }
+}
