@@ -70,7 +70,8 @@ impl RoleSockets {
 
     /// Counts a packet that the role has seen or refused. `group`: the group that it was sent to.
     #[inline]
-    pub fn count(&mut self, now: Nanos, group: Option<Role>, Receipt { from, packet, fault }: &Receipt<'_>) {
+    pub fn count(&mut self, now: Nanos, group: Option<Role>, receipt: &Receipt<'_>) {
+        let Receipt { from, packet, fault, ignored } = receipt;
         self.stats.received += 1;
         if let Ok(packet) = packet {
             if (group.is_some() || self.is_unicast) && packet.header.cluster.get() == self.layout.cluster {
@@ -78,6 +79,9 @@ impl RoleSockets {
             }
             if self.print_packets {
                 log::debug!(target: "paxos", "< {packet}");
+                if let Some(reason) = ignored {
+                    log::log!(target: "paxos", log::Level::Trace, "ignored a packet because {reason}: {packet}");
+                }
             }
         } else if let Some(refusal) = fault {
             self.stats.refused[refusal.index()] += 1;

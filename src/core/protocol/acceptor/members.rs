@@ -4,7 +4,7 @@ use super::super::outbox::{Outbox, To};
 use super::super::safety::rights::Right;
 use super::{Acceptor, Nanos};
 use core::net::SocketAddr;
-use wire::{Body, Packet, Role, flags};
+use wire::{Packet, Role, flags};
 
 #[derive(Default)]
 pub(super) struct MemberReports {
@@ -14,18 +14,12 @@ pub(super) struct MemberReports {
 }
 
 impl Acceptor {
-    pub(super) fn hears_members(
-        &mut self,
-        now: Nanos,
-        from: SocketAddr,
-        packet: &Packet<'_>,
-        out: &mut Outbox,
-    ) {
+    pub(super) fn on_members(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
         match self.state.hears_members(now, &self.setup, packet, out) {
             Ok(change) => self.changed(now, change, out),
-            Err(claim) => self.lacks_seat(now, claim, packet, out),
+            Err(claim) => self.eligibility.lacks_seat(now, claim, packet, &self.state, out),
         }
-        self.update_identity();
+        self.eligibility.update_identity(&self.state);
         self.vote_timing.set_ballot(self.state.promised());
         if packet.has(flags::ASK) {
             self.answer_members(from, packet.sender.role == Role::Proposer, out);
@@ -33,7 +27,7 @@ impl Acceptor {
     }
 
     fn answer_members(&self, asker: SocketAddr, is_leader: bool, out: &mut Outbox) {
-        let (membership, is_insider) = (self.state.membership(), self.holds.allow(Right::UseSeat));
+        let (membership, is_insider) = (self.state.membership(), self.eligibility.allows(Right::UseSeat));
         // A node can lead although its host drops the acceptors' group, so the leader gets an answer of its own.
         if is_insider && (membership.is_voter() || is_leader) || membership.is_successor() && is_leader {
             self.tell_members(To::Peer(asker), 0, out);
@@ -56,18 +50,6 @@ impl Acceptor {
         let list = self.state.membership().list();
         self.reports.is_due |= !self.has_log()
             || list.is_some_and(|list| list.ends.is_some() || list.voters().count() < list.nodes.len());
-    }
-
-    /// Answers `paxos node --join`, which does not know the cluster's id yet.
-    #[inline]
-    pub(super) fn tell_settings(from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
-        if let Body::Settings(question, padding) = packet.body
-            && packet.has(flags::ASK)
-            && (1..=padding.len()).contains(&out.host().settings.len())
-        {
-            let settings = out.host().settings.clone();
-            out.send(To::Peer(from), question, &[settings.as_bytes()]);
-        }
     }
 
     /// The end of a turn, after the progress is in the frame.

@@ -3,6 +3,7 @@
 
 mod decided;
 mod disk;
+mod ignoring;
 mod old_batches;
 mod promises;
 mod vote_timing;
@@ -57,7 +58,7 @@ impl Bench {
         if durable {
             bench.out = bench.out.durable();
         }
-        bench.role.timer(0, super::SETTLE, &mut bench.out);
+        bench.role.timer(0, AcceptorTimer::Settle.into(), &mut bench.out);
         bench.turn();
         bench
     }
@@ -118,7 +119,7 @@ fn a_lone_founder_stops_when_it_hears_that_its_cluster_has_grown_in_another_log(
         let alone = Setup { acceptors: alloc::vec![1], ..setup(Role::Acceptor, 1, 9) };
         let mut bench: Bench = Driver::new(alone, |setup| Acceptor::remembering(setup, memory));
         bench.out = bench.out.durable();
-        bench.role.timer(0, super::SETTLE, &mut bench.out);
+        bench.role.timer(0, AcceptorTimer::Settle.into(), &mut bench.out);
         bench.watermark(ballot(Ballot::floor(epoch).round() + 1, P2), 0);
         bench.out.stopping()
     };
@@ -133,7 +134,7 @@ fn an_acceptor_settles_although_its_journal_was_reading_at_that_time() {
     memory.recall(LogRecord::Membership(standing()));
     let mut bench = Driver::new(setup(Role::Acceptor, 1, 9), |setup| Acceptor::remembering(setup, memory));
     bench.role.job_begins(0, 0, &mut bench.out);
-    bench.role.timer(0, super::SETTLE, &mut bench.out);
+    bench.role.timer(0, AcceptorTimer::Settle.into(), &mut bench.out);
     bench.turn();
     bench.role.job_ends(0, &mut bench.out);
     assert!(bench.role.awaits_disk(), "it owes a turn");

@@ -1,7 +1,7 @@
 //! How a client makes sure that its id is its own, before it replaces the latest session.
 
 use super::session::OwnSession;
-use super::{Client, HEARTBEAT, SETTLE, SETTLE_TIME};
+use super::{Client, ClientTimer, SETTLE_TIME};
 use crate::protocol::guest::attendance::Attendance;
 use crate::protocol::safety::identity::IdentityCheck;
 use crate::protocol::{Nanos, Outbox, Setup, Stop};
@@ -44,7 +44,7 @@ impl Client {
 
     pub(super) fn attend(&mut self, now: Nanos, out: &mut Outbox) {
         let next = self.attendance.tick(now, 0, &mut self.identity, out);
-        out.arm(HEARTBEAT, next);
+        out.arm(ClientTimer::Heartbeat, next);
     }
 
     /// Lets the next turn ask for the latest session without waiting for a timeout, if the client still asks.
@@ -93,7 +93,7 @@ impl Client {
         self.attendance.note_service();
         self.attend(now, out);
         let is_crowded = self.attendance.has_term(Admission::CROWDED);
-        out.arm(SETTLE, if is_crowded { now } else { now + SETTLE_TIME });
+        out.arm(ClientTimer::Settle, if is_crowded { now } else { now + SETTLE_TIME });
         true
     }
 }

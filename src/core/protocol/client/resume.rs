@@ -1,6 +1,6 @@
 //! What a client learns about its earlier sessions, so that it can resume its input behind their values.
 
-use super::{Client, InputHasher, Nanos, QUESTION};
+use super::{Client, ClientTimer, InputHasher, Nanos};
 use crate::protocol::Outbox;
 use crate::protocol::safety::sessions::{InputNote, OMITTED_DIGEST};
 use wire::AckRecord;
@@ -77,7 +77,7 @@ impl Client {
             self.session.ask(out);
             self.resumption.ask_at = now + self.sender.timeout();
             self.sender.back_off();
-            out.arm(QUESTION, self.resumption.ask_at);
+            out.arm(ClientTimer::Question, self.resumption.ask_at);
         }
     }
 

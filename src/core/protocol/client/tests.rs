@@ -33,7 +33,7 @@ impl Bench {
 
     fn unanswered() -> Bench {
         let mut bench = Driver::new(setup(Role::Client, 1, 9), Client::new);
-        bench.role.timer(0, super::SETTLE, &mut bench.out);
+        bench.role.timer(0, ClientTimer::Settle.into(), &mut bench.out);
         bench
     }
 
@@ -407,7 +407,7 @@ fn a_new_client_submits_nothing_before_an_earlier_one_with_its_id_could_answer()
     client.session.open(0);
     client.turn(MS, &mut out);
     assert_eq!(out.len(), 0);
-    client.timer(super::SETTLE_TIME, super::SETTLE, &mut out);
+    client.timer(super::SETTLE_TIME, ClientTimer::Settle.into(), &mut out);
     client.turn(super::SETTLE_TIME, &mut out);
     assert_eq!(out.len(), 1);
 }

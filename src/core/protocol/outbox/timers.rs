@@ -7,6 +7,33 @@ use wire::Role;
 
 const _: () = assert!(first_timer(Role::Observer) + TIMERS <= CAPACITY);
 
+/// Declares the timers of a role as an enum. The wheel knows each by its number, and `of` leads back.
+macro_rules! declare_timers {
+    (enum $name:ident { $($(#[$doc:meta])* $timer:ident,)+ }) => {
+        #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+        enum $name {
+            $($(#[$doc])* $timer,)+
+        }
+
+        impl $name {
+            #[inline]
+            fn of(number: usize) -> $name {
+                const ALL: &[$name] = &[$($name::$timer),+];
+                const { assert!(ALL.len() <= $crate::protocol::TIMERS - 2, "the driver needs two timers") };
+                ALL[number]
+            }
+        }
+
+        impl From<$name> for usize {
+            #[inline]
+            fn from(timer: $name) -> usize {
+                timer as usize
+            }
+        }
+    };
+}
+pub(crate) use declare_timers;
+
 /// The timers of this role on its node's wheel.
 #[inline]
 pub const fn timers_of(role: Role) -> TimerSet {
@@ -30,15 +57,16 @@ pub struct TimerRequests {
 impl Outbox {
     /// Arms a timer of this role, or moves it.
     #[inline]
-    pub fn arm(&mut self, timer: usize, at: Nanos) {
+    pub fn arm(&mut self, timer: impl Into<usize>, at: Nanos) {
+        let timer = timer.into();
         assert!(timer < TIMERS);
         self.timers.cancelled &= !(1 << timer);
         let _ = self.timers.armed.insert(timer, at); // The map has room for every timer.
     }
 
     #[inline]
-    pub fn disarm(&mut self, timer: usize) {
-        self.timers.cancelled |= 1 << timer;
+    pub fn disarm(&mut self, timer: impl Into<usize>) {
+        self.timers.cancelled |= 1 << timer.into();
     }
 
     /// Carries out the role's requests.
@@ -92,19 +120,19 @@ mod tests {
         let mut wheel = TimerWheel::default();
         let [mut client, mut proposer] =
             [Role::Client, Role::Proposer].map(|role| Outbox::new(LAYOUT, setup(role, 1, 9).me));
-        proposer.arm(0, 5);
-        proposer.arm(1, 6);
+        proposer.arm(0_usize, 5);
+        proposer.arm(1_usize, 6);
         assert_eq!(proposer.next_timer(&mut wheel), Some(5));
-        client.arm(0, 10);
-        client.disarm(0);
-        client.disarm(1);
-        client.arm(1, 30);
+        client.arm(0_usize, 10);
+        client.disarm(0_usize);
+        client.disarm(1_usize);
+        client.arm(1_usize, 30);
         client.arm(TIMERS - 1, 90);
         client.arm(TIMERS - 1, 20);
         assert_eq!(Vec::from_iter(client.take_due_timers(50, &mut wheel)), [TIMERS - 1, 1]);
         assert_eq!(client.next_timer(&mut wheel), None);
         // Both timers of the proposer have expired meanwhile, but it can still cancel one.
-        proposer.disarm(1);
+        proposer.disarm(1_usize);
         assert_eq!(Vec::from_iter(proposer.take_due_timers(50, &mut wheel)), [0]);
     }
 }

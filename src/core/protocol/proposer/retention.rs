@@ -18,7 +18,7 @@ pub(super) struct Pressures {
 }
 
 impl Proposer {
-    pub(super) fn hears_pressure(&mut self, now: Nanos, id: u16, pressure: &Pressure, out: &mut Outbox) {
+    pub(super) fn on_pressure(&mut self, now: Nanos, id: u16, pressure: &Pressure, out: &mut Outbox) {
         if let Some(acceptor) = self.acceptors.set.index(id) {
             self.pressures.heard[acceptor] = Some((*pressure, now));
             self.update_backpressure(now, out);

@@ -13,8 +13,8 @@ use core::net::Ipv4Addr;
 use core::ops::{Deref, DerefMut};
 use wire::Room;
 use wire::{
-    EntryHeader, FixedBody, Heartbeat, Hello, Nack, Phase1a, Phase1b, Phase2b, ProcessId, Range, Repair, Run,
-    Submit, Watermark,
+    EntryHeader, FixedBody, Heartbeat, Hello, Nack, Phase1a, Phase1b, Phase2b, ProcessId, Range, RangeRecord,
+    Repair, Run, Submit, Watermark,
 };
 use zerocopy::FromZeros;
 

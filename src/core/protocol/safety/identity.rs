@@ -4,7 +4,7 @@
 use crate::limits::MS;
 use crate::protocol::kinship::is_hosted;
 use crate::protocol::round_limit::RoundLimit;
-use crate::protocol::{Nanos, Notice, Outbox, Setup, Stop, To};
+use crate::protocol::{IgnoreReason, Nanos, Notice, Outbox, Setup, Stop, To};
 use core::net::SocketAddr;
 use wire::{Ballot, Body, Hello, MemberList, Members, Packet, ProcessId, Role, flags};
 use zerocopy::{FromZeros, IntoBytes};
@@ -143,6 +143,7 @@ impl IdentityCheck {
         }
         // An observer only looks at the network, whatever its configuration is.
         if sender.role == Role::Observer {
+            out.ignore(IgnoreReason::FromObserver);
             return false;
         }
         if packet.header.cluster.get() != self.cluster {
@@ -151,15 +152,19 @@ impl IdentityCheck {
                 self.quiet_for = (2 * self.quiet_for).min(QUIET.end);
                 out.notice(Notice::OtherConfiguration { sender, at: from });
             }
+            out.ignore(IgnoreReason::OtherCluster);
             return false;
         }
         if let Body::ProcessStatus(_) | Body::BlackHoles(..) = packet.body {
+            out.ignore(IgnoreReason::ForOthers);
             return false; // only people look at it, and nothing may depend on it
         }
         if usize::from(packet.header.length.get()) > self.longest {
+            out.ignore(IgnoreReason::TooLong);
             return false; // no window has room for it
         }
         if !self.rounds.believes(packet) {
+            out.ignore(IgnoreReason::ImplausibleBallot);
             return false;
         }
         if (sender.role, sender.id) != (self.me.role, self.me.id) {
@@ -197,6 +202,8 @@ impl IdentityCheck {
             } else if sender.incarnation < self.me.incarnation && hello.level().is_some() {
                 self.answer(from, out); // the earlier start may have no other way to hear this one
             }
+        } else {
+            out.ignore(IgnoreReason::OwnId);
         }
         false
     }

@@ -20,7 +20,7 @@
 //! requests because a replaced voter still serves its last epoch. Any other outsider only copies
 //! the log.
 
-/// A reason why an acceptor holds back. The named file of `acceptor/` imposes and lifts it.
+/// A reason why an acceptor holds back. The named file of `acceptor/eligibility/` imposes and lifts it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Hold {
     /// It has just started, and an earlier start with its id may still answer.
@@ -68,6 +68,13 @@ pub enum Right {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Holds(u8);
 
+impl Hold {
+    const ALL: [Hold; 7] = {
+        use Hold::*;
+        [Settling, Restored, Superseded, Moved, Unmatched, Outsider, Unlisted]
+    };
+}
+
 impl Right {
     /// The table. It is constant, so that a question costs one test of a byte.
     #[inline(always)]
@@ -101,6 +108,13 @@ impl Holds {
         self.0 & right.obstacles().0 == 0
     }
 
+    /// The first of these holds that forbids this right.
+    #[inline(always)]
+    pub fn obstacle(self, right: Right) -> Option<Hold> {
+        let obstacles = self.0 & right.obstacles().0;
+        (obstacles != 0).then(|| Hold::ALL[obstacles.trailing_zeros() as usize])
+    }
+
     #[inline(always)]
     pub fn has(self, hold: Hold) -> bool {
         self.0 & 1 << hold as u8 != 0
@@ -115,11 +129,10 @@ impl Holds {
 
 #[cfg(test)]
 mod tests {
-    use super::Hold::*;
     use super::Right::*;
     use super::*;
 
-    const HOLDS: [Hold; 7] = [Settling, Restored, Superseded, Moved, Unmatched, Outsider, Unlisted];
+    const HOLDS: [Hold; 7] = Hold::ALL;
     const RIGHTS: [Right; 10] =
         [Answer, Act, TakeLists, MeetPeers, TakeRequests, SendLog, ConfirmLog, UseSeat, RunSiblings, Deliver];
 
@@ -145,6 +158,8 @@ mod tests {
             for (right, row) in RIGHTS.into_iter().zip(&table[1..]) {
                 let is_left = (0..HOLDS.len()).all(|at| !applies[at] || row[at + 1] == "yes");
                 assert_eq!(holds.allow(right), is_left, "{right:?} with {applies:?}");
+                let first = (0..HOLDS.len()).find(|at| applies[*at] && row[at + 1] == "no");
+                assert_eq!(holds.obstacle(right), first.map(|at| HOLDS[at]));
             }
         }
     }

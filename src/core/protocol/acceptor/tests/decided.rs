@@ -180,7 +180,7 @@ fn keeping(bytes: u64) -> Driver<Acceptor> {
     let mut setup = setup(Role::Acceptor, 1, 9);
     setup.sizes.keep = bytes;
     let mut bench = Driver::new(setup, |setup| Acceptor::remembering(setup, memory));
-    bench.role.timer(0, super::SETTLE, &mut bench.out);
+    bench.role.timer(0, AcceptorTimer::Settle.into(), &mut bench.out);
     bench.turn();
     bench
 }

@@ -69,7 +69,7 @@ impl Durable {
     }
 
     fn confirm(&mut self) {
-        (0..2).for_each(|_| self.bench.role.timer(0, CONFIRM, &mut self.bench.out));
+        (0..2).for_each(|_| self.bench.role.timer(0, AcceptorTimer::Confirm.into(), &mut self.bench.out));
         self.turn();
     }
 }

@@ -1,11 +1,11 @@
 //! What acceptors tell each other of their memories.
 
 use super::NewMember;
-use crate::protocol::Nanos;
 use crate::protocol::notice::{MembershipOrigin, Notice, Stop};
 use crate::protocol::outbox::{Outbox, To};
 use crate::protocol::safety::acceptor_state::AcceptorState;
 use crate::protocol::safety::epochs::epoch_of;
+use crate::protocol::{IgnoreReason, Nanos};
 use core::net::SocketAddr;
 use wire::{Ballot, Body, ExpiredLife, Hello, Join, JoinAnswer, Packet, Role, flags};
 use zerocopy::IntoBytes;
@@ -110,11 +110,15 @@ impl AcceptorState {
             if self.membership.is_outgrown(packet) {
                 return (false, self.leave_log(now, self.membership.log_id(), log_id, out));
             }
+            out.ignore(IgnoreReason::OtherEpoch);
             return (false, MembershipChange::None);
         }
         if packet.sender.role != Role::Acceptor || !self.membership.is_voter() {
             if self.membership.is_member() {
                 let own = log_id == self.membership.log_id() || log_id == 0 && !packet.kind.info().names_log;
+                if !own {
+                    out.ignore(IgnoreReason::OtherLog);
+                }
                 return (own, MembershipChange::None);
             }
             self.membership.heard_proposer(now, packet);
@@ -122,6 +126,7 @@ impl AcceptorState {
                 // It promises nothing, but it is there.
                 out.send(To::Peer(from), &Hello::greeting(out.host().level), &[]);
             }
+            out.ignore(IgnoreReason::NoMember);
             return (false, MembershipChange::None);
         }
         let latest = self.membership.heard(now, packet);
@@ -136,6 +141,7 @@ impl AcceptorState {
             _ => false,
         };
         if !latest && !counts {
+            out.ignore(IgnoreReason::NoVoter);
             return (false, MembershipChange::None);
         }
         let change = match packet.body {
@@ -178,12 +184,15 @@ impl AcceptorState {
                 let joined = self.membership.witnessed(now, packet, body, helped);
                 self.joined(joined, out)
             }
-            _ => {
-                return (
-                    log_id == self.membership.log_id() && self.membership.is_member(),
-                    MembershipChange::None,
-                );
+            _ if !self.membership.is_member() => {
+                out.ignore(IgnoreReason::NoMember);
+                MembershipChange::None
             }
+            _ if log_id != self.membership.log_id() => {
+                out.ignore(IgnoreReason::OtherLog);
+                MembershipChange::None
+            }
+            _ => return (true, MembershipChange::None),
         };
         (false, change)
     }

@@ -9,11 +9,12 @@
 //! Without a list, or with multicast, an acceptor cannot know that it has moved. The objection of a
 //! voter still ends it, but only after its first packets.
 
-use super::super::notice::{Notice, Stop};
-use super::super::outbox::{Outbox, To};
-use super::super::safety::rights::Hold;
-use super::{Acceptor, JOIN, Nanos};
+use super::{AcceptorTimer, Eligibility, Nanos, has_vote};
 use crate::limits::{ACCEPTORS_MAX, MS};
+use crate::protocol::notice::{Notice, Stop};
+use crate::protocol::outbox::{Outbox, To};
+use crate::protocol::safety::acceptor_state::AcceptorState;
+use crate::protocol::safety::rights::Hold;
 use core::net::{IpAddr, SocketAddr};
 use wire::{Ballot, Body, JoinAnswer, Members, Packet, ProcessId, Role};
 use zerocopy::FromZeros;
@@ -62,10 +63,10 @@ impl Progress {
     }
 }
 
-impl Acceptor {
+impl Eligibility {
     /// At its start, before any name is resolved.
-    pub(super) fn begin_probation(&mut self, out: &Outbox) {
-        self.set_probation(self.may_have_moved(out));
+    pub(super) fn begin_probation(&mut self, state: &AcceptorState, out: &Outbox) {
+        self.set_probation(self.may_have_moved(state, out));
     }
 
     fn set_probation(&mut self, applies: bool) {
@@ -73,26 +74,27 @@ impl Acceptor {
         (self.moves.probation, self.identity.defends_id) = (Probation::default(), !applies);
     }
 
-    fn may_have_moved(&self, out: &Outbox) -> bool {
-        let listing = out.host().whereabouts.as_ref().zip(self.staying_node());
-        self.is_member() && listing.is_some_and(|(host, node)| host.may_have_left(node))
+    fn may_have_moved(&self, state: &AcceptorState, out: &Outbox) -> bool {
+        let listing = out.host().whereabouts.as_ref().zip(self.staying_node(state));
+        has_vote(state) && listing.is_some_and(|(host, node)| host.may_have_left(node))
     }
 
     /// Takes a turn on probation. Returns whether that goes on.
     #[cold]
-    pub(super) fn serve_probation(&mut self, now: Nanos, out: &mut Outbox) -> bool {
-        let (voters, suspect) = (self.state.membership().voters(), self.setup.suspect);
+    pub fn serve_probation(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
+        let (voters, suspect) = (state.membership().voters(), self.setup.suspect);
         // No leader is among the contacts yet.
         let hears_majority =
             2 * self.contacts.heard_lately(now, &self.setup, voters).count_ones() as usize > voters.len();
-        let (may_have_moved, has_moved) = (self.may_have_moved(out), self.new_site(out).is_some());
+        let (may_have_moved, has_moved) =
+            (self.may_have_moved(state, out), self.new_site(state, out).is_some());
         let probation = &mut self.moves.probation;
         probation.heard_since = hears_majority.then(|| probation.heard_since.unwrap_or(now));
         // The others ignore it until they have given up on the listed address, which takes longer
         // than `suspect`.
         if !may_have_moved || probation.heard_since.is_some_and(|since| now >= since + 2 * suspect) {
             self.set_probation(false);
-            self.ask_for_move(now, out);
+            self.ask_for_move(now, state, out);
             return false;
         }
         if has_moved && !core::mem::replace(&mut probation.has_explained, true) {
@@ -100,24 +102,30 @@ impl Acceptor {
         }
         if now >= probation.announces_at {
             probation.announces_at = now + REPEAT.min(suspect / 10);
-            self.state.announce(out);
+            state.announce(out);
         }
-        out.arm(JOIN, probation.announces_at);
+        out.arm(AcceptorTimer::Join, probation.announces_at);
         true
     }
 
     /// Looks at a packet of another acceptor, before the identity check.
-    pub(super) fn watch_for_copies(&mut self, from: SocketAddr, packet: &Packet<'_>, out: &mut Outbox) {
-        let (sender, membership) = (packet.sender, self.state.membership());
-        let is_of_own_log = self.has_log()
+    pub(super) fn watch_for_copies(
+        &mut self,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        state: &AcceptorState,
+        out: &mut Outbox,
+    ) {
+        let (sender, membership) = (packet.sender, state.membership());
+        let is_of_own_log = membership.is_member()
             && (packet.header.cluster.get(), packet.header.log.get())
-                == (self.setup.layout.cluster, self.log_id());
+                == (self.setup.layout.cluster, membership.log_id());
         match packet.body {
             _ if !is_of_own_log || sender == self.setup.me => {}
             Body::JoinAnswer(body, _) if body.joiner.get() == 0 && sender.id == self.setup.me.id => {
                 // A host that had the seat earlier is no twin.
                 let is_twin = Progress::of(body).epoch >= membership.epoch();
-                if is_twin && self.holds.has(Hold::Moved) && self.new_site(out).is_some() {
+                if is_twin && self.holds.has(Hold::Moved) && self.new_site(state, out).is_some() {
                     out.stop(Stop::Twin { at: from });
                 }
             }
@@ -143,8 +151,8 @@ impl Acceptor {
             Body::Members(body, _) if (body.cause, body.culprit.get()) == (LACKS_VOTES, self.setup.me.id) => {
                 // A disk that was only not mounted for a while has an earlier life, and rejoins as
                 // usual.
-                let has_moved = self.new_site(out).is_some();
-                if has_moved || body.life.get() == self.life() {
+                let has_moved = self.new_site(state, out).is_some();
+                if has_moved || body.life.get() == membership.life() {
                     out.stop(Stop::StaleCopy { witness: sender.id });
                 }
             }
@@ -153,9 +161,11 @@ impl Acceptor {
     }
 
     /// On probation it only finds out whom it hears.
-    pub(super) fn hears_on_probation(&mut self, now: Nanos, packet: &Packet<'_>) {
-        if packet.sender.role == Role::Acceptor && [0, self.log_id()].contains(&packet.header.log.get()) {
-            self.contacts.hears_acceptor(now, packet.sender.id, self.state.membership().voters());
+    pub(super) fn hears_on_probation(&mut self, now: Nanos, packet: &Packet<'_>, state: &AcceptorState) {
+        if packet.sender.role == Role::Acceptor
+            && [0, state.membership().log_id()].contains(&packet.header.log.get())
+        {
+            self.contacts.hears_acceptor(now, packet.sender.id, state.membership().voters());
         }
     }
 }

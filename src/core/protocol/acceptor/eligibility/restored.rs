@@ -4,13 +4,15 @@
 //! it speaks, and the other roles of its node wait. It ends if it hears the leader of another log.
 //! Once it has accepted a value it may be the only copy of that, and only the operator may end it.
 
-use super::super::notice::Stop;
-use super::super::outbox::Outbox;
-use super::super::safety::memory::Memory;
-use super::super::safety::recovery::RESTORED;
-use super::super::safety::rights::Hold;
-use super::{Acceptor, Nanos, SCAN, SETTLE};
+use super::{AcceptorTimer, Eligibility, Nanos};
 use crate::limits::MS;
+use crate::protocol::acceptor::SCAN;
+use crate::protocol::notice::Stop;
+use crate::protocol::outbox::Outbox;
+use crate::protocol::safety::acceptor_state::AcceptorState;
+use crate::protocol::safety::memory::Memory;
+use crate::protocol::safety::recovery::RESTORED;
+use crate::protocol::safety::rights::Hold;
 use core::net::SocketAddr;
 use wire::{Batch, CHECKPOINT, Kind, Packet, Role};
 
@@ -41,7 +43,7 @@ impl RestoreWatch {
     }
 }
 
-impl Acceptor {
+impl Eligibility {
     /// Returns whether it must listen for longer before it settles.
     pub(super) fn keeps_listening(&mut self, now: Nanos, out: &mut Outbox) -> bool {
         let Some(watch) = &mut self.restored else { return false };
@@ -50,7 +52,7 @@ impl Acceptor {
         let listens = now < *watch.since.get_or_insert(now) + time;
         if listens {
             self.identity.hello(0, out);
-            out.arm(SETTLE, now + GREET);
+            out.arm(AcceptorTimer::Settle, now + GREET);
         }
         listens
     }
@@ -62,9 +64,10 @@ impl Acceptor {
         now: Nanos,
         from: SocketAddr,
         packet: &Packet<'_>,
+        state: &AcceptorState,
         out: &mut Outbox,
     ) {
-        let (store, log) = (self.state.store(), packet.header.log.get());
+        let (store, log) = (state.store(), packet.header.log.get());
         let Some(watch) = &mut self.restored else { return };
         let mut accepted = store.stored(watch.unused_until).filter_map(|instance| store.get(instance));
         if store.held_from() > watch.unused_until || accepted.any(|held| has_values(held.bytes)) {
@@ -72,10 +75,10 @@ impl Acceptor {
             self.holds.set(Hold::Restored, false);
             return;
         }
-        watch.unused_until = watch.unused_until.max(self.state.complete_until());
+        watch.unused_until = watch.unused_until.max(state.complete_until());
         let is_rival = packet.header.cluster.get() == self.setup.layout.cluster
             && log != 0
-            && Some(log) != self.state.membership().bound_log();
+            && Some(log) != state.membership().bound_log();
         // A separate proposer leads on for a moment after all its acceptors are lost.
         let has_acceptor =
             watch.rival.is_some_and(|(rival, heard)| rival == log && now < heard + self.setup.suspect);

@@ -3,13 +3,14 @@
 //! An *outsider* is a successor that copies the log, or a host whose id the list gives to another one. It keeps
 //! asking for the list, and the other roles of its node wait. So two hosts can run under one id.
 
-use super::super::notice::{Notice, Stop};
-use super::super::outbox::{HostFacts, Outbox, To};
-use super::super::safety::epochs::Listing;
-use super::super::safety::rights::{Hold, Right};
-use super::{Acceptor, JOIN, Nanos};
+use super::{AcceptorTimer, Eligibility, Nanos, has_vote};
 use crate::limits::MS;
 use crate::protocol::members::SeatClaim;
+use crate::protocol::notice::{Notice, Stop};
+use crate::protocol::outbox::{HostFacts, Outbox, To};
+use crate::protocol::safety::acceptor_state::AcceptorState;
+use crate::protocol::safety::epochs::Listing;
+use crate::protocol::safety::rights::{Hold, Right};
 use alloc::string::String;
 use wire::{Body, ListedNode, Members, Packet, Role, SeatReport, flags};
 use zerocopy::FromZeros;
@@ -58,21 +59,15 @@ struct Displacement {
     since: Nanos,
 }
 
-impl Acceptor {
-    /// The configuration lists other nodes than the founders. So a start without memory must not found a log.
-    pub fn expect_list(&mut self) {
+impl Eligibility {
+    /// The configuration lists other nodes than the founders.
+    pub fn note_named_founders(&mut self) {
         self.seat.names_founders = true;
-        self.forbid_founding();
-    }
-
-    /// The same, but only this host knows it. So watchers still hear that the configuration could found a log.
-    pub fn forbid_founding(&mut self) {
-        self.state.expect_list();
     }
 
     #[inline]
-    pub fn tenancy(&self, is_durable: bool) -> Tenancy {
-        let membership = self.state.membership();
+    pub fn tenancy(&self, state: &AcceptorState, is_durable: bool) -> Tenancy {
+        let membership = state.membership();
         let (log_id, has_list) = (membership.bound_log(), membership.list().is_some());
         Tenancy {
             home_log: log_id.filter(|_| has_list || is_durable).unwrap_or(0),
@@ -83,19 +78,26 @@ impl Acceptor {
     }
 
     /// Tells the holds and the identity check what the list and the memory say by now.
-    pub(super) fn update_identity(&mut self) {
-        let membership = self.state.membership();
+    pub fn update_identity(&mut self, state: &AcceptorState) {
+        let membership = state.membership();
         self.seat.displacement.take_if(|displacement| displacement.listing != membership.listing());
         self.identity.is_outsider = membership.is_successor() || self.seat.displacement.is_some();
         self.identity.awaits_list = membership.awaits_list();
         self.holds.set(Hold::Outsider, self.identity.is_outsider);
         self.holds.set(Hold::Unlisted, self.identity.awaits_list);
-        self.identity.tenure = membership.bound_log().map(|_| self.node().map_or(0, ListedNode::tenure));
+        self.identity.tenure = membership.bound_log().map(|_| self.node(state).map_or(0, ListedNode::tenure));
     }
 
     /// The newest list, which this packet carries, has no place for this host.
-    pub(super) fn lacks_seat(&mut self, now: Nanos, claim: SeatClaim, packet: &Packet<'_>, out: &mut Outbox) {
-        let membership = self.state.membership();
+    pub fn lacks_seat(
+        &mut self,
+        now: Nanos,
+        claim: SeatClaim,
+        packet: &Packet<'_>,
+        state: &AcceptorState,
+        out: &mut Outbox,
+    ) {
+        let membership = state.membership();
         let (listing, is_empty) = (membership.listing(), membership.bound_log().is_none());
         let tenure = out.members().and_then(|list| list.node(self.setup.me.id)).map(ListedNode::tenure);
         if tenure.is_some() {
@@ -116,22 +118,23 @@ impl Acceptor {
 
     /// Whether it must not act on this packet. A replaced voter still serves its last epoch.
     #[inline]
-    pub(super) fn ignores(&self, packet: &Packet<'_>) -> bool {
+    pub(super) fn is_shut_out(&self, packet: &Packet<'_>, state: &AcceptorState) -> bool {
         self.holds.has(Hold::Outsider)
-            && !self.is_member()
+            && !has_vote(state)
             && !matches!(packet.body, Body::Repair(..) | Body::Checkpoint(_) | Body::Retention(_))
     }
 
     /// Nobody sends an outsider anything unasked. The answers also tell a successor how far the log has come.
+    /// Returns whether a successor must send its report now, with which it polls.
     #[inline]
-    pub(super) fn poll_members(&mut self, now: Nanos, out: &mut Outbox) {
+    pub fn poll_members(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
         if !self.holds.has(Hold::Outsider) && !self.holds.has(Hold::Unlisted) {
-            return;
+            return false;
         }
-        if now >= self.seat.polls_at {
+        let (is_due, is_successor) = (now >= self.seat.polls_at, state.membership().is_successor());
+        if is_due {
             self.seat.polls_at = now + POLL.min(self.setup.suspect / 10);
-            if self.state.membership().is_successor() {
-                self.tell_members(To::Group(Role::Acceptor), flags::ASK, out);
+            if is_successor {
                 if !core::mem::replace(&mut self.seat.has_introduced, true) {
                     out.notice(Notice::Succeeds);
                 }
@@ -142,23 +145,23 @@ impl Acceptor {
             }
         }
         if self.holds.has(Hold::Outsider) {
-            out.arm(JOIN, self.seat.polls_at);
+            out.arm(AcceptorTimer::Join, self.seat.polls_at);
         }
+        is_due && is_successor
     }
 
     /// With each heartbeat, and when its probation ends.
-    pub(super) fn ask_for_move(&mut self, now: Nanos, out: &mut Outbox) {
-        let is_alone =
-            self.is_member() && self.holds.allow(Right::UseSeat) && !self.identity.is_contested(now);
-        self.seat.asks_for_move = is_alone && self.new_site(out).is_some();
+    pub(super) fn ask_for_move(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) {
+        let is_alone = has_vote(state) && self.may_take_seat(now);
+        self.seat.asks_for_move = is_alone && self.new_site(state, out).is_some();
         if self.seat.asks_for_move {
-            self.report_seat(out);
+            self.report_seat(state, out);
         }
     }
 
     /// Tells watchers and the leader where its configuration and the list differ.
-    pub(super) fn report_seat(&self, out: &mut Outbox) {
-        let Some(list) = self.state.membership().list() else {
+    pub fn report_seat(&self, state: &AcceptorState, out: &mut Outbox) {
+        let Some(list) = state.membership().list() else {
             return;
         };
         // A new log takes all founders. If they are a majority of the voters, the log is lost with their disks anyway.
@@ -166,7 +169,7 @@ impl Acceptor {
             list.voters().filter(|node| node.since == 0 && self.setup.acceptors.contains(&node.id));
         let could_found = !self.seat.names_founders && 2 * founders.count() <= list.voters().count();
         let (host, [acceptor_port, proposer_port]) =
-            self.new_site(out).filter(|_| self.seat.asks_for_move).cloned().unwrap_or_default();
+            self.new_site(state, out).filter(|_| self.seat.asks_for_move).cloned().unwrap_or_default();
         let report = SeatReport {
             acceptor_port: acceptor_port.into(),
             proposer_port: proposer_port.into(),
@@ -177,16 +180,20 @@ impl Acceptor {
         out.send(To::Group(Role::Proposer), &report, &[host.as_bytes()]);
     }
 
-    pub(super) fn new_site<'a>(&self, out: &'a Outbox) -> Option<&'a (String, [u16; 2])> {
-        out.host().whereabouts.as_ref()?.new_site(self.staying_node()?)
+    pub(super) fn new_site<'a>(
+        &self,
+        state: &AcceptorState,
+        out: &'a Outbox,
+    ) -> Option<&'a (String, [u16; 2])> {
+        out.host().whereabouts.as_ref()?.new_site(self.staying_node(state)?)
     }
 
     /// Its entry in the list, unless that is about to name another host.
-    pub(super) fn staying_node(&self) -> Option<&ListedNode> {
-        self.node().filter(|node| !node.seat.leaves())
+    pub(super) fn staying_node<'a>(&self, state: &'a AcceptorState) -> Option<&'a ListedNode> {
+        self.node(state).filter(|node| !node.seat.leaves())
     }
 
-    fn node(&self) -> Option<&ListedNode> {
-        self.state.membership().list()?.node(self.setup.me.id)
+    fn node<'a>(&self, state: &'a AcceptorState) -> Option<&'a ListedNode> {
+        state.membership().list()?.node(self.setup.me.id)
     }
 }

@@ -15,11 +15,12 @@
 //! voting at once, but ends only if the survivor's id then stays silent in the old log (invariant
 //! 24).
 
-use super::super::notice::Stop;
-use super::super::outbox::{Outbox, To};
-use super::super::safety::rights::{Hold, Right};
-use super::{Acceptor, Nanos};
+use super::{Eligibility, Nanos};
 use crate::limits::ACCEPTORS_MAX;
+use crate::protocol::notice::Stop;
+use crate::protocol::outbox::{Outbox, To};
+use crate::protocol::safety::acceptor_state::AcceptorState;
+use crate::protocol::safety::rights::Hold;
 use core::net::SocketAddr;
 use wire::{Body, Kind, Packet, RecoveryRecord, Role, SeatReport};
 use zerocopy::FromZeros;
@@ -127,17 +128,17 @@ fn claim(to: SocketAddr, out: &mut Outbox) {
     }
 }
 
-impl Acceptor {
-    /// Notes a claim or its contradiction. Returns whether a claim stands, so that the packet must
-    /// be ignored.
-    #[inline]
-    pub(super) fn heeds_claims(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> bool {
-        (packet.kind == Kind::SeatReport || !self.claims.is_empty()) && self.update_claims(now, packet, out)
-    }
-
+impl Eligibility {
+    /// Notes a claim or its contradiction.
     #[cold]
-    fn update_claims(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> bool {
-        let (membership, sender) = (self.state.membership(), packet.sender);
+    pub(super) fn update_claims(
+        &mut self,
+        now: Nanos,
+        packet: &Packet<'_>,
+        state: &AcceptorState,
+        out: &mut Outbox,
+    ) {
+        let (membership, sender) = (state.membership(), packet.sender);
         let own = membership.bound_log().unwrap_or(0);
         let recorded_survivor = match packet.body {
             Body::SeatReport(report, _) if report.list_version.get() > 0 => Some(report.heard.get()),
@@ -166,7 +167,6 @@ impl Acceptor {
             }
         }
         self.holds.set(Hold::Superseded, self.claims.iter().any(|claim| claim.contradicted.is_none()));
-        !self.holds.allow(Right::TakeLists)
     }
 
     /// With each heartbeat. A former node looks for nobody but the nodes of its own log, and those

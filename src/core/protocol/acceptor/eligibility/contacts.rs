@@ -1,7 +1,7 @@
-//! Whom an acceptor hears. Only its status uses this.
+//! Whom an acceptor hears. Its status and its probation use this.
 
-use super::super::{Nanos, Setup};
 use crate::limits::ACCEPTORS_MAX;
+use crate::protocol::{Nanos, Setup};
 use crate::tolerance::mask;
 use wire::Ballot;
 use wire::status::HEARS_LEADER;
