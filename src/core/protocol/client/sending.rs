@@ -18,14 +18,14 @@ impl Client {
     /// Tells the sender how long an answer of the leader takes at least.
     #[inline]
     pub(super) fn adapt_timeout(&mut self, out: &Outbox) {
-        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.path().answer_delay() };
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.answer_delay() };
         self.sender.set_least_delay(out.host().round_trips.through_leader().max(queued));
     }
 
     /// Sends the entries that are lost, and then new ones.
     #[inline]
     pub(super) fn send_entries(&mut self, now: Nanos, out: &mut Outbox) {
-        if self.sender.path().is_review_due(now) {
+        if self.sender.is_review_due(now) {
             self.review_path(now);
         }
         self.send_missed(now, out);
@@ -37,7 +37,7 @@ impl Client {
         if !self.session.is_open() {
             self.sender.back_off();
             self.ask_at_once();
-        } else if self.sender.on_timer(now, out) {
+        } else if self.sender.on_timer(now, None, out) {
             self.probe(now, out);
         }
     }
@@ -126,7 +126,7 @@ impl Client {
             let doublings = sending.times.saturating_sub(PROMPT_SENDS).min(10);
             let waited = now.saturating_sub(sending.at) > self.sender.round_trip() << doublings;
             // A policer explains the many sendings, and its pace already bounds the next ones.
-            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.path().is_policed();
+            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.is_policed();
             if !self.leader.has(number) && is_due {
                 self.sender.on_loss(now, number);
                 if !self.sender.is_clear(now, out) {
@@ -148,7 +148,7 @@ impl Client {
 
     /// Sends an entry on the present route.
     fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
-        let to = self.route.choose(now, self.sender.path().is_policed(), out);
+        let to = self.route.choose(now, self.sender.is_policed(), out);
         self.send_to(now, number, to, out);
     }
 

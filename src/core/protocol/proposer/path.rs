@@ -75,11 +75,11 @@ impl Proposer {
         let progress = match () {
             () if !sender.doubts_timeout() => Progress::None,
             () if self.proposals.can_advance() => Progress::Whole,
-            () if sender.path().has_many_copies() && !out.is_sibling(To::Peer(from)) => Progress::Partial,
+            () if sender.has_many_copies() && !out.is_sibling(To::Peer(from)) => Progress::Partial,
             () => Progress::None,
         };
         if sender.on_answer(now, Answer { heard_until, newest, closed_hole, arrivals, progress }) {
-            out.publish_path(sender.round_trip(), sender.path().is_limiting(), sender.path().is_policed());
+            sender.publish(out);
         }
     }
 
@@ -109,9 +109,7 @@ impl Proposer {
         leader.stragglers.note_progress(from, body.complete_until.get());
         let mut until = body.room.read_until.get().min(leader.sent_until);
         let first = leader.judged_until[acceptor].max(body.decided_until.get());
-        while until > first
-            && now < leader.sender.path().may_arrive_until(leader.sender.sending(until - 1).at)
-        {
+        while until > first && leader.sender.may_arrive_late(now, until - 1) {
             until -= 1;
         }
         leader.judged_until[acceptor] = until;
@@ -179,16 +177,16 @@ impl Proposer {
         if out.host().is_loopback {
             return AckLimits { space: self.space, free, packet, is_backlogged: false, is_path_full: false };
         }
-        let (next, path) = (self.leader.sent_until, self.leader.sender.path());
+        let (next, sender) = (self.leader.sent_until, &self.leader.sender);
         let backlog = proposed_until.saturating_sub(next) * self.packet_length(next).max(packet) as u64;
-        let (allowed, least_backlog) = (path.carries(LEADER_BACKLOG), BACKLOG_MIN * path.unit());
+        let (allowed, least_backlog) = (sender.carries(LEADER_BACKLOG), sender.bytes_of(BACKLOG_MIN));
         // With many copies, even the first credit could make other calls wait for seconds.
-        let least = if path.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
+        let least = if sender.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
         AckLimits {
             space: self.space,
             free: free.min((3 * allowed).max(least) / packet as u64),
             packet,
-            is_path_full: path.is_limiting(),
+            is_path_full: sender.is_limited(),
             is_backlogged: backlog > allowed.max(least_backlog),
         }
     }

@@ -16,7 +16,7 @@ impl Proposer {
     /// out, though it has heard packets that left later.
     pub(super) fn send_missed(&mut self, now: Nanos, out: &mut Outbox) {
         let sender = &mut self.leader.sender;
-        sender.set_least_delay(out.host().round_trips.quorum.max(sender.path().answer_delay()));
+        sender.set_least_delay(out.host().round_trips.quorum.max(sender.answer_delay()));
         if !self.may_have_lost() {
             return;
         }
@@ -77,7 +77,7 @@ impl Proposer {
     /// The retransmission timer fired: sends some of what no majority has accepted.
     pub(super) fn resend(&mut self, now: Nanos, out: &mut Outbox) {
         let progress = self.fitness.progress;
-        if !self.leader.sender.on_sliding_timer(now, progress, out) {
+        if !self.leader.sender.on_timer(now, Some(progress), out) {
             return;
         }
         let undecided = self.frontier()..self.leader.sent_until;

@@ -10,10 +10,12 @@
 //! | what the receivers have | which items are lost | [`answers`] |
 //! | that the retransmission timer has fired | whether that is a timeout, and which probes leave | [`timeouts`] |
 //!
-//! Only the sender changes its [congestion controller](congestion) and its [timeout](rto).
+//! Only the sender sees its [congestion controller](congestion) and its [timeout](rto). [`path`] has what a role
+//! may ask about them.
 
 mod answers;
 pub(super) mod congestion;
+mod path;
 pub mod rto;
 mod sendings;
 mod timeouts;
@@ -71,12 +73,6 @@ impl Sender {
             has_progressed: false,
             settings,
         }
-    }
-
-    /// What is known about the path.
-    #[inline]
-    pub fn path(&self) -> &Controller {
-        &self.path
     }
 
     /// When an item was sent, and how often.

@@ -119,7 +119,7 @@ impl Stream {
 
     /// When the silence shows that no answer is coming, if the network takes this time for one.
     pub fn deadline(&self, path: Nanos) -> Nanos {
-        let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.path().round_trip() };
+        let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.network_round_trip() };
         self.served_at + path + wait + self.sender.timeout()
     }
 
@@ -139,14 +139,13 @@ impl Stream {
 
     /// Chooses those of the `missing` instances that are new or lost, as far as the path has room.
     pub fn request(&mut self, now: Nanos, missing: &[Range], bounds: Bounds, out: &mut Outbox) -> Missing {
-        let burst =
-            BURST.max(2 * self.sender.path().carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
+        let burst = BURST.max(2 * self.sender.carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
         let end = self.sequence + bounds.instances.min(burst.div_ceil(bounds.packets_each));
         let (mut request, mut cut_at) = (Missing::new(), None);
         let instances =
             missing.iter().flat_map(|range| (range.first..range.until).map(|at| (at, at == range.first)));
         let length = (bounds.packets_each * self.packet) as usize;
-        if self.sender.path().is_review_due(now) {
+        if self.sender.is_review_due(now) {
             let lost = instances.clone().map(|(instance, _)| self.sender.sending(instance));
             let lost = lost.filter(|sending| sending.times > 0 && sending.is_overtaken(self.heard_until));
             self.sender.on_review(now, lost.count() * length);
@@ -166,7 +165,7 @@ impl Stream {
             if is_cut {
                 self.sender.on_loss(now, instance);
             }
-            if self.sequence == end || request.is_full() || !self.sender.path().has_room() {
+            if self.sequence == end || request.is_full() || !self.sender.has_room() {
                 break;
             }
             match request.last_mut().filter(|last| last.until == instance) {
@@ -178,7 +177,7 @@ impl Stream {
         }
         if !request.is_empty() {
             let pause =
-                if self.sequence == end { 0 } else { self.sender.path().round_trip() / SHORT_REQUESTS };
+                if self.sequence == end { 0 } else { self.sender.network_round_trip() / SHORT_REQUESTS };
             (self.asked_at, self.next_at) = (now, now + pause.max(SPACING));
             out.arm(self.timer, self.next_at);
         }

@@ -151,8 +151,13 @@ impl Sender {
         sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
     }
 
-    /// Reports how many bytes are `overdue`, so that the controller can detect a policer. The role calls this when
-    /// a review [is due](super::Controller::is_review_due).
+    /// Whether the role must call [`Sender::on_review`] before it sends more.
+    #[inline]
+    pub fn is_review_due(&self, now: Nanos) -> bool {
+        self.path.is_review_due(now)
+    }
+
+    /// Reports how many bytes are `overdue`, so that the controller can detect a policer.
     pub fn on_review(&mut self, now: Nanos, overdue: usize) {
         self.path.review(now, overdue);
     }

@@ -65,8 +65,8 @@ impl Sender {
         self.rto.progress();
     }
 
-    /// Whether answers must still show if a timeout came too early. Otherwise a role with a
-    /// [sliding timer](Sender::on_sliding_timer) need not find out their [progress](super::Progress).
+    /// Whether answers must still show if a timeout came too early. Otherwise a role that tells the
+    /// [timer](Sender::on_timer) its last progress need not find out [that of each answer](super::Progress).
     #[inline]
     pub fn doubts_timeout(&self) -> bool {
         self.rto.is_watching()
@@ -105,28 +105,22 @@ impl Sender {
         }
     }
 
-    /// The timer has fired. Returns whether that is a timeout. It is none if any answer since the last call has
-    /// brought progress.
-    pub fn on_timer(&mut self, now: Nanos, out: &Outbox) -> bool {
-        self.reset_timer();
-        let is_timeout = !core::mem::take(&mut self.has_progressed);
-        match is_timeout {
-            true => self.rto.probes(now, out.sequence()),
-            false => self.end_back_off(),
-        }
-        is_timeout
-    }
-
-    /// Like [`Sender::on_timer`], for a role that knows when it last made `progress`. The timeout counts from then.
-    pub fn on_sliding_timer(&mut self, now: Nanos, progress: Nanos, out: &mut Outbox) -> bool {
-        let Some(since) = self.waiting_since.map(|since| since.max(progress)) else { return false };
-        let due = since + self.timeout();
-        if now < due {
-            self.waiting_since = Some(since);
-            out.arm(self.settings.retransmit_timer, due);
+    /// The timer has fired. Returns whether that is a timeout. The end of the turn starts the timer again.
+    ///
+    /// If the role knows when it last made `progress`, the timeout counts from then. Otherwise there is none if
+    /// any answer since the last call has brought progress.
+    pub fn on_timer(&mut self, now: Nanos, progress: Option<Nanos>, out: &mut Outbox) -> bool {
+        let since = self.waiting_since.take();
+        if let Some(progress) = progress {
+            let Some(since) = since.map(|since| since.max(progress)) else { return false };
+            if now < since + self.timeout() {
+                self.start_timer(since, out);
+                return false;
+            }
+        } else if core::mem::take(&mut self.has_progressed) {
+            self.end_back_off();
             return false;
         }
-        self.waiting_since = None; // The end of the turn starts it again.
         self.rto.probes(now, out.sequence());
         true
     }
