@@ -22,6 +22,7 @@ impl Client {
     }
 
     /// Its id, once it has that for good.
+    #[inline]
     pub fn id(&self) -> Option<u16> {
         (self.settled || !self.is_auto()).then_some(self.setup.me.id)
     }

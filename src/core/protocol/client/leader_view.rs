@@ -122,6 +122,7 @@ impl LeaderView {
     }
 
     /// Whether the leader holds clients back until a replica saves, and has decided nothing since.
+    #[inline]
     pub fn awaits_save(&self, decided_until: u64) -> bool {
         self.held_at == Some(decided_until)
     }

@@ -31,6 +31,7 @@ impl Learner {
     }
 
     /// Whether the leader has said that no other replica runs.
+    #[inline]
     pub fn is_only_replica(&self) -> bool {
         self.attendance.has_term(Admission::ALONE)
     }

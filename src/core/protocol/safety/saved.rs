@@ -41,17 +41,20 @@ struct OwnerRecord {
 
 impl SavedPositions {
     /// Each replica of any service with its position, the newest first.
+    #[inline]
     pub fn iter(&self) -> impl ExactSizeIterator<Item = (u16, u64)> {
         self.records.iter().map(|(record, _)| (record.replica.get(), record.until.get()))
     }
 
     /// The same for one service.
+    #[inline]
     pub fn of(&self, service: ServiceName) -> impl Iterator<Item = (u16, u64)> {
         let all = self.iter().zip(&self.records);
         all.filter(move |(_, (_, owner))| owner.service == service).map(|(saved, _)| saved)
     }
 
     /// Each service that has a position, once.
+    #[inline]
     pub fn services(&self) -> impl Iterator<Item = ServiceName> {
         (0..self.records.len()).filter(|at| self.is_newest(*at)).map(|at| self.records[at].1.service)
     }
