@@ -8,6 +8,7 @@
 //! | [`health`] | the verdicts of `paxos status`, from what all processes report |
 
 #![cfg_attr(not(test), no_std)]
+#![warn(unreachable_pub)]
 
 extern crate alloc;
 

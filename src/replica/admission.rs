@@ -26,18 +26,18 @@ impl Default for Admission {
 
 impl Admission {
     /// Whether one more command may join this many unapplied ones.
-    pub fn admits(&mut self, unapplied: usize) -> bool {
+    pub(crate) fn admits(&mut self, unapplied: usize) -> bool {
         self.was_limiting |= unapplied >= self.window;
         unapplied < self.window
     }
 
     /// A log at its bound takes few commands, and the one that repairs the state must not wait behind many.
-    pub fn narrow(&mut self) {
+    pub(crate) fn narrow(&mut self) {
         self.window = self.window.min(FIRST_WINDOW);
     }
 
     /// A command has failed. The next calls may fail too, and each would cost a restore of the state.
-    pub fn close_down(&mut self) {
+    pub(crate) fn close_down(&mut self) {
         self.window = WINDOW_MIN;
     }
 
@@ -46,7 +46,7 @@ impl Admission {
     /// The window grows past its first size only while callers use it up, like that of TCP in RFC 7661.
     /// Otherwise a quiet period of quick commands would admit a whole burst of slow ones. It returns to
     /// that size by itself, because a thread that loses its processor once looks like a slow command.
-    pub fn measure(&mut self, commands: u64, took: Nanos) {
+    pub(crate) fn measure(&mut self, commands: u64, took: Nanos) {
         let affordable = APPLY_BACKLOG.saturating_mul(commands) / took.max(1);
         let most = if core::mem::take(&mut self.was_limiting) { usize::MAX } else { FIRST_WINDOW };
         let wanted = (2 * self.window).min(most).max(self.window);

@@ -38,7 +38,7 @@ struct Generation {
 }
 
 impl AppliedIds {
-    pub fn contains(&self, id: RequestId) -> bool {
+    pub(crate) fn contains(&self, id: RequestId) -> bool {
         let covers = |first: &RequestId, last: &u64| first.client == id.client && id.sequence <= *last;
         self.newest.range(..=id).next_back().is_some_and(|(first, last)| covers(first, last))
             || self.full.iter().any(|Generation { ranges, .. }| {
@@ -48,14 +48,14 @@ impl AppliedIds {
     }
 
     /// Whether another id fits without forgetting one that is within the window.
-    pub fn has_room(&self, now: Nanos) -> bool {
+    pub(crate) fn has_room(&self, now: Nanos) -> bool {
         self.newest.len() < GENERATION
             || self.full.len() < FULL_GENERATIONS
             || self.full[0].closed_at.is_some_and(|closed| now.saturating_sub(closed) >= WINDOW)
     }
 
     /// Adds the ids of a client from `first` through the sequence number `last`. None of them is known.
-    pub fn insert(&mut self, first: RequestId, last: u64) {
+    pub(crate) fn insert(&mut self, first: RequestId, last: u64) {
         if self.newest.len() >= GENERATION {
             if self.full.len() == FULL_GENERATIONS {
                 self.full.pop_front();
@@ -74,13 +74,13 @@ impl AppliedIds {
     }
 
     /// A stamp has confirmed that cluster time is `now`.
-    pub fn date(&mut self, now: Nanos) {
+    pub(crate) fn date(&mut self, now: Nanos) {
         for generation in &mut self.full {
             generation.closed_at.get_or_insert(now);
         }
     }
 
-    pub fn write(&self, to: &mut Vec<u8>) {
+    pub(crate) fn write(&self, to: &mut Vec<u8>) {
         put_numbers(to, [self.full.len() as u64]);
         for Generation { ranges, closed_at } in &self.full {
             put_numbers(to, [closed_at.unwrap_or(Nanos::MAX)]);
@@ -89,7 +89,7 @@ impl AppliedIds {
         write_ranges(to, self.newest.iter().map(|(first, last)| (*first, *last)));
     }
 
-    pub fn read(from: &mut &[u8]) -> Option<AppliedIds> {
+    pub(crate) fn read(from: &mut &[u8]) -> Option<AppliedIds> {
         let mut full = VecDeque::new();
         for _ in 0..take_number(from).filter(|count| *count <= FULL_GENERATIONS as u64)? {
             let closed_at = Some(take_number(from)?).filter(|closed| *closed != Nanos::MAX);

@@ -49,7 +49,7 @@ pub(super) struct ClusterClock {
 
 impl ClusterClock {
     /// Whether to ask the acceptors of this log now.
-    pub fn asks(&mut self, now: Nanos, log_id: u32) -> bool {
+    pub(crate) fn asks(&mut self, now: Nanos, log_id: u32) -> bool {
         if core::mem::replace(&mut self.log_id, log_id) != log_id {
             (self.readings, self.first_answer, self.ask_at) = Default::default();
         }
@@ -61,12 +61,12 @@ impl ClusterClock {
     }
 
     /// The voters have changed. One wrong clock must not count under both its old and its new index.
-    pub fn forget_readings(&mut self) {
+    pub(crate) fn forget_readings(&mut self) {
         (self.readings, self.ask_at) = Default::default();
     }
 
     /// Takes note of the service's base and of the cluster time that it has reached.
-    pub fn follow(&mut self, now: Nanos, base: TimeBase, reached: Nanos) {
+    pub(crate) fn follow(&mut self, now: Nanos, base: TimeBase, reached: Nanos) {
         let reached = reached.saturating_sub(now);
         let is_overtaken = self.offset.or(self.floor).is_none_or(|own| reached > own.saturating_add(STEP));
         if is_overtaken || base != self.base {
@@ -84,7 +84,7 @@ impl ClusterClock {
     }
 
     /// The acceptor with this index among `acceptors` has answered.
-    pub fn hears(&mut self, now: Nanos, index: usize, acceptors: usize, reading: ClockReading) {
+    pub(crate) fn hears(&mut self, now: Nanos, index: usize, acceptors: usize, reading: ClockReading) {
         self.first_answer.get_or_insert(now);
         let asked = now.saturating_sub(ROUND_TRIP_MAX).max(self.since)..=now;
         if !asked.contains(&reading.asked_ns.get()) || reading.unix_ns.get() > JUMP_MAX {
@@ -121,7 +121,7 @@ impl ClusterClock {
     }
 
     /// Whether calls should no longer wait for a time.
-    pub fn has_given_up(&self, now: Nanos) -> bool {
+    pub(crate) fn has_given_up(&self, now: Nanos) -> bool {
         self.offset.is_none() && self.first_answer.is_some_and(|first| now - first >= GRACE)
     }
 }

@@ -38,30 +38,30 @@ pub(super) struct EarlySaves {
 }
 
 impl EarlySaves {
-    pub fn new(stored: StoredState) -> EarlySaves {
+    pub(crate) fn new(stored: StoredState) -> EarlySaves {
         EarlySaves { budget: Budget::new(stored.snapshot_bytes.unwrap_or(0)), ..EarlySaves::default() }
     }
 
-    pub fn is_writing(&self) -> bool {
+    pub(crate) fn is_writing(&self) -> bool {
         self.writing.is_some()
     }
 
-    pub fn is_requested(&self) -> bool {
+    pub(crate) fn is_requested(&self) -> bool {
         self.is_requested
     }
 
     /// The host is about to capture the state, for a save of either kind.
-    pub fn begin_capture(&mut self, now: Nanos) {
+    pub(crate) fn begin_capture(&mut self, now: Nanos) {
         self.budget.begin_capture(now);
     }
 
-    pub fn end_capture(&mut self, now: Nanos) {
+    pub(crate) fn end_capture(&mut self, now: Nanos) {
         self.budget.end_capture(now);
         self.unsaved_since = None;
     }
 
     /// A save of either kind is over. Returns its last command if it was an early one.
-    pub fn end_save(&mut self, now: Nanos, bytes: Option<u64>) -> Option<Position> {
+    pub(crate) fn end_save(&mut self, now: Nanos, bytes: Option<u64>) -> Option<Position> {
         self.budget.measure(bytes);
         self.writing.take().inspect(|_| self.budget.charge(now))
     }

@@ -35,7 +35,7 @@ pub(super) enum Naming {
 }
 
 impl Naming {
-    pub fn hears(&mut self, now: Nanos, service: ServiceName) {
+    pub(crate) fn hears(&mut self, now: Nanos, service: ServiceName) {
         match (self, service) {
             (Naming::Recorded { since, .. }, ServiceName::NONE) => *since = now,
             (Naming::Awaited { is_contested }, ServiceName::NONE) => *is_contested = true,
@@ -44,7 +44,7 @@ impl Naming {
     }
 
     /// Meanwhile the replica saves nothing, and submits no command.
-    pub fn is_open(self) -> bool {
+    pub(crate) fn is_open(self) -> bool {
         matches!(self, Naming::Unconfirmed | Naming::Awaited { .. })
     }
 }

@@ -82,23 +82,23 @@ fn name_fields(names: &[String], bits: u64) -> String {
 }
 
 impl NewFields {
-    pub fn add(&mut self, last: Position, digest: u64) {
+    pub(crate) fn add(&mut self, last: Position, digest: u64) {
         let (after, is_trial) = (field(last), self.awaits_trial);
         remember(&mut self.own, WholeDigest { after, digest, is_trial, wants_trial: false, differs: false });
         self.peers.values_mut().for_each(|peer| peer.compare(&self.own));
     }
 
     /// The peer has restarted, perhaps with other values in its new fields.
-    pub fn forget_peer(&mut self, peer: u16) {
+    pub(crate) fn forget_peer(&mut self, peer: u16) {
         self.peers.remove(&peer);
     }
 
-    pub fn report(&self, now: Nanos) -> Option<WholeDigest> {
+    pub(crate) fn report(&self, now: Nanos) -> Option<WholeDigest> {
         let newest = *self.own.front()?;
         Some(WholeDigest { wants_trial: now < self.asks_until, differs: self.difference() != 0, ..newest })
     }
 
-    pub fn ask_for_trial(&mut self, now: Nanos) {
+    pub(crate) fn ask_for_trial(&mut self, now: Nanos) {
         (self.asks_until, self.trial_until) = (now + TRIAL_LIFE / 2, now + TRIAL_LIFE);
     }
 

@@ -113,7 +113,7 @@ struct Reply {
 
 impl Replies {
     /// Takes note of a request's scope, and returns the one in which the request counts.
-    pub fn admit(&mut self, scope: Scope) -> Scope {
+    pub(crate) fn admit(&mut self, scope: Scope) -> Scope {
         if scope != Scope::SHARED && !self.scopes.contains(&scope) {
             if self.scopes.len() == SCOPES {
                 return Scope::SHARED;
@@ -123,13 +123,13 @@ impl Replies {
         scope
     }
 
-    pub fn scopes(&self) -> &[Scope] {
+    pub(crate) fn scopes(&self) -> &[Scope] {
         &self.scopes
     }
 
     /// The scope must be admitted. `is_own` tells whether a reply shows that this service has
     /// applied its command, in whichever scope that came.
-    pub fn look_up(
+    pub(crate) fn look_up(
         &self,
         (scope, id): (Scope, RequestId),
         command: &[u8],
@@ -160,7 +160,7 @@ impl Replies {
     }
 
     /// Keeps the reply to a new request. The newest one stays, however long it is.
-    pub fn insert(&mut self, (scope, id): (Scope, RequestId), command: &[u8], reply: &[u8]) {
+    pub(crate) fn insert(&mut self, (scope, id): (Scope, RequestId), command: &[u8], reply: &[u8]) {
         self.add(Reply {
             id: scope.file(id),
             command_hash: XxHash3_64::oneshot(command),
@@ -169,7 +169,7 @@ impl Replies {
     }
 
     /// Switches to the rules of level 3. What was too old before stays so for a window at least.
-    pub fn keep_ids(&mut self) {
+    pub(crate) fn keep_ids(&mut self) {
         let ids = self.ids.insert(AppliedIds::default());
         for (client, mark) in &self.marks {
             ids.insert(RequestId { client: *client, sequence: 0 }, *mark);
@@ -181,7 +181,7 @@ impl Replies {
     }
 
     /// A stamp has confirmed that cluster time is `now`.
-    pub fn date(&mut self, now: Nanos) {
+    pub(crate) fn date(&mut self, now: Nanos) {
         let Some(ids) = &mut self.ids else { return };
         ids.date(now);
         if now.saturating_sub(*self.switched_at.get_or_insert(now)) >= WINDOW {
@@ -189,11 +189,11 @@ impl Replies {
         }
     }
 
-    pub fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.queue.is_empty()
     }
 
-    pub fn write(&self, to: &mut Vec<u8>) {
+    pub(crate) fn write(&self, to: &mut Vec<u8>) {
         put_numbers(to, [self.first_client, self.marks.len() as u64]);
         put_numbers(to, self.marks.iter().flat_map(|(client, sequence)| [*client, *sequence]));
         put_numbers(to, [self.queue.len() as u64]);
@@ -205,7 +205,7 @@ impl Replies {
     }
 
     /// Reads the part of level 2.
-    pub fn read(from: &mut &[u8]) -> Option<Replies> {
+    pub(crate) fn read(from: &mut &[u8]) -> Option<Replies> {
         let mut replies = Replies { first_client: take_number(from)?, ..Replies::default() };
         for _ in 0..take_number(from)? {
             replies.marks.insert(take_number(from)?, take_number(from)?);
@@ -217,28 +217,28 @@ impl Replies {
     }
 
     /// Reads the part of level 3, which follows.
-    pub fn read_ids(&mut self, from: &mut &[u8]) -> Option<()> {
+    pub(crate) fn read_ids(&mut self, from: &mut &[u8]) -> Option<()> {
         self.switched_at = Some(take_number(from)?).filter(|at| *at != Nanos::MAX);
         self.ids = Some(AppliedIds::read(from)?);
         Some(())
     }
 
     /// Writes the part of level 5, which ends the bookkeeping. It is empty without a scope.
-    pub fn write_scopes(&self, to: &mut Vec<u8>) {
+    pub(crate) fn write_scopes(&self, to: &mut Vec<u8>) {
         put_numbers(to, self.scopes.iter().map(|scope| scope.0));
     }
 
-    pub fn read_scopes(&mut self, from: &mut &[u8]) {
+    pub(crate) fn read_scopes(&mut self, from: &mut &[u8]) {
         self.scopes = core::iter::from_fn(|| take_number(from).map(Scope)).take(SCOPES).collect();
     }
 
     /// Writes what the last [`Replies::insert`] got.
-    pub fn write_newest(&self, to: &mut Vec<u8>) {
+    pub(crate) fn write_newest(&self, to: &mut Vec<u8>) {
         self.queue.back().expect("the newest one stays").write(to);
     }
 
     /// Repeats that insertion.
-    pub fn read_newest(&mut self, from: &mut &[u8]) -> Option<()> {
+    pub(crate) fn read_newest(&mut self, from: &mut &[u8]) -> Option<()> {
         Reply::read(from).map(|reply| self.add(reply))
     }
 

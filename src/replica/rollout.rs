@@ -66,7 +66,7 @@ pub enum UpgradeRefusal {
 
 impl Rollout {
     /// Whether the peers should get a report now.
-    pub fn is_report_due(&mut self, now: Nanos) -> bool {
+    pub(crate) fn is_report_due(&mut self, now: Nanos) -> bool {
         self.listens_since.get_or_insert(now);
         let is_due = now >= self.report_at;
         if is_due {
@@ -78,31 +78,31 @@ impl Rollout {
     }
 
     /// Whether it has listened for long enough to have heard every running replica.
-    pub fn knows_peers(&self, now: Nanos) -> bool {
+    pub(crate) fn knows_peers(&self, now: Nanos) -> bool {
         self.listens_since.is_some_and(|since| now - since >= LISTENING_TIME)
     }
 
     /// Whether the program asks for a switch.
-    pub fn is_requested(&self, now: Nanos) -> bool {
+    pub(crate) fn is_requested(&self, now: Nanos) -> bool {
         self.request.is_some_and(|(_, until)| now < until)
     }
 
-    pub fn has_peers(&self) -> bool {
+    pub(crate) fn has_peers(&self) -> bool {
         !self.peers.is_empty()
     }
 
-    pub fn highest_of(&self, peer: u16) -> Option<u32> {
+    pub(crate) fn highest_of(&self, peer: u16) -> Option<u32> {
         self.peers.get(&peer).map(|(_, versions)| *versions.end())
     }
 
-    pub fn hears_shape(&mut self, now: Nanos, peer: u16, shape: ShapeId) {
+    pub(crate) fn hears_shape(&mut self, now: Nanos, peer: u16, shape: ShapeId) {
         self.shapes.remove(&peer);
         if self.shapes.len() < REPLICAS {
             self.shapes.insert(peer, (now, shape));
         }
     }
 
-    pub fn hears(&mut self, now: Nanos, peer: u16, versions: RangeInclusive<u32>) {
+    pub(crate) fn hears(&mut self, now: Nanos, peer: u16, versions: RangeInclusive<u32>) {
         self.peers.remove(&peer);
         if self.peers.len() < REPLICAS {
             self.peers.insert(peer, (now, versions));

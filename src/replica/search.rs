@@ -30,7 +30,7 @@ pub(super) struct PeerSearch {
 }
 
 impl PeerSearch {
-    pub fn new(cause: Option<Stop>) -> PeerSearch {
+    pub(crate) fn new(cause: Option<Stop>) -> PeerSearch {
         PeerSearch {
             cause,
             timeout: SILENCE_MIN,
@@ -42,7 +42,7 @@ impl PeerSearch {
     }
 
     /// The peer to ask now.
-    pub fn next(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<SocketAddr> {
+    pub(crate) fn next(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<SocketAddr> {
         if self.next_round.take_if(|begin| now >= *begin).is_some() {
             self.asked.clear();
             self.paused += self.pause;
@@ -55,16 +55,16 @@ impl PeerSearch {
         peer
     }
 
-    pub fn timed_out(&mut self) {
+    pub(crate) fn timed_out(&mut self) {
         self.timeout = (2 * self.timeout).min(SILENCE_MAX);
     }
 
     /// A peer has a state, and will have time for this replica. So the pauses until now do not count.
-    pub fn met_busy_peer(&mut self) {
+    pub(crate) fn met_busy_peer(&mut self) {
         (self.paused, self.pause) = (0, self.pause.max(PAUSE_MIN));
     }
 
-    pub fn is_exhausted(&self) -> bool {
+    pub(crate) fn is_exhausted(&self) -> bool {
         self.paused >= if self.cause.is_some() { SEARCH_TIME } else { SHORT_SEARCH_TIME }
     }
 }

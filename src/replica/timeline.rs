@@ -61,17 +61,17 @@ struct UnstartedTimers {
 
 impl Timeline {
     /// For a service that begins late, with a random number on which its replicas agree.
-    pub fn late(random: u64) -> Timeline {
+    pub(crate) fn late(random: u64) -> Timeline {
         Timeline { values: LATE + random % LATE, ..Timeline::default() }
     }
 
     /// Whether a sender that had applied `seen` values began late, and elsewhere than this service.
-    pub fn is_foreign(&self, seen: u64) -> bool {
+    pub(crate) fn is_foreign(&self, seen: u64) -> bool {
         is_late(seen) && self.values.wrapping_sub(seen) > LAG_MAX
     }
 
     /// Whether a stamp counts while cluster time is `now`. Performs its rebase.
-    pub fn accepts(&mut self, now: Nanos, stamp: Nanos, context: Context) -> bool {
+    pub(crate) fn accepts(&mut self, now: Nanos, stamp: Nanos, context: Context) -> bool {
         let is_valid = context.base == self.base.number && stamp.saturating_sub(now) <= JUMP_MAX;
         if is_valid && let Some(Change::Rebase { skew }) = context.change {
             let number = if is_late(self.values) { self.values } else { self.base.number + 1 };
@@ -81,7 +81,7 @@ impl Timeline {
     }
 
     /// How many timers were set before a sender read its clock, which had applied `seen` values.
-    pub fn take_seen_timers(&mut self, seen: u64) -> u64 {
+    pub(crate) fn take_seen_timers(&mut self, seen: u64) -> u64 {
         let is_own = !self.is_foreign(seen);
         let started = self.unstarted.take_if(|unstarted| is_own && unstarted.values <= seen);
         started.map_or(0, |unstarted| unstarted.timers)
@@ -89,7 +89,7 @@ impl Timeline {
 
     /// A value is applied.
     #[inline]
-    pub fn advance(&mut self, timers: Option<&mut Timers>) {
+    pub(crate) fn advance(&mut self, timers: Option<&mut Timers>) {
         self.values += 1;
         self.unstarted = timers.filter(|timers| timers.has_unarmed()).map(|timers| {
             let new = UnstartedTimers { values: self.values, timers: timers.count, since: timers.now };
@@ -98,12 +98,12 @@ impl Timeline {
     }
 
     /// The cluster time from which on a tick would fire or start a timer.
-    pub fn next_tick(&self, timers: &Timers) -> Option<Nanos> {
+    pub(crate) fn next_tick(&self, timers: &Timers) -> Option<Nanos> {
         let start = self.unstarted.map(|unstarted| unstarted.since.saturating_add(START_DELAY));
         start.into_iter().chain(timers.first_deadline()).min()
     }
 
-    pub fn write(&self, to: &mut Vec<u8>) {
+    pub(crate) fn write(&self, to: &mut Vec<u8>) {
         put_numbers(to, [self.values, self.base.number, self.base.skew]);
         match self.unstarted {
             Some(UnstartedTimers { values, timers, since }) => put_numbers(to, [values, timers, since]),
@@ -111,7 +111,7 @@ impl Timeline {
         }
     }
 
-    pub fn read(from: &mut &[u8]) -> Option<Timeline> {
+    pub(crate) fn read(from: &mut &[u8]) -> Option<Timeline> {
         let (values, number, skew) = (take_number(from)?, take_number(from)?, take_number(from)?);
         let unstarted = match take_number(from)? {
             0 => None,

@@ -50,12 +50,12 @@ pub(super) struct FirstCheckpoint {
 }
 
 impl FirstCheckpoint {
-    pub fn new(at: u64) -> FirstCheckpoint {
+    pub(super) fn new(at: u64) -> FirstCheckpoint {
         FirstCheckpoint { at, finder: CheckpointFinder::default(), bytes: Vec::new() }
     }
 
     /// Takes the batch of the next instance. Returns the state if that completes it.
-    pub fn push(&mut self, instance: u64, batch: Batch<'_>) -> Option<LogState> {
+    pub(super) fn push(&mut self, instance: u64, batch: Batch<'_>) -> Option<LogState> {
         let piece = Piece::of(batch.as_bytes()).filter(|piece| piece.at == self.at)?;
         if piece.number == 0 {
             self.bytes.clear();
@@ -64,7 +64,7 @@ impl FirstCheckpoint {
         self.finder.piece(instance, &piece).and_then(|_| self.state())
     }
 
-    pub fn state(&self) -> Option<LogState> {
+    pub(super) fn state(&self) -> Option<LogState> {
         LogState::from_bytes(&self.bytes, NO_INTERVAL)
     }
 }

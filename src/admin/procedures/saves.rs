@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 use wire::{Control, ServiceName};
 
 /// The services whose states a backup looks for. A log that names none may still have replicas.
-pub fn services(log: &Sessions) -> Vec<ServiceName> {
+pub(super) fn services(log: &Sessions) -> Vec<ServiceName> {
     let named: Vec<ServiceName> = log.saved.services().collect();
     if named.is_empty() { vec![ServiceName::NONE] } else { named }
 }
 
 /// Whether the acceptors keep the log for a replica of this service.
-pub fn is_registered(log: &Sessions, service: ServiceName) -> bool {
+pub(super) fn is_registered(log: &Sessions, service: ServiceName) -> bool {
     log.saved.of(service).next().is_some()
 }
 
@@ -21,7 +21,7 @@ pub fn is_registered(log: &Sessions, service: ServiceName) -> bool {
 /// A fork inherits the positions of snapshots that were destroyed with their hosts. Its acceptors would
 /// trust them, and trim the log that the remaining states need.
 /// The entries also forget the replicas of `retired` nodes, unless their service has no other.
-pub fn lowered(log: &Sessions, retired: &[u16], needs: impl Fn(ServiceName) -> u64) -> Vec<Control> {
+pub(super) fn lowered(log: &Sessions, retired: &[u16], needs: impl Fn(ServiceName) -> u64) -> Vec<Control> {
     let mut entries = Vec::new();
     for service in log.saved.services() {
         let until = needs(service);

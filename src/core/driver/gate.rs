@@ -12,7 +12,7 @@ use wire::sealing::Destination;
 use wire::{Packet, Refusal, Role};
 
 /// The checks that every packet passes before a role sees it.
-pub struct Gate {
+pub(super) struct Gate {
     checks: Checks,
     /// By socket: the destinations that its packets may be sealed for. The last socket is the
     /// process's own, and its address is its first destination.
@@ -28,7 +28,7 @@ enum Checks {
 }
 
 impl Gate {
-    pub fn new(setup: &Setup, is_unicast: bool, options: DriverOptions<'_>) -> Gate {
+    pub(super) fn new(setup: &Setup, is_unicast: bool, options: DriverOptions<'_>) -> Gate {
         let DriverOptions { groups, keys, secret, .. } = options;
         assert!(groups.len() < SOCKETS, "each socket needs a replay window");
         let checks = match keys {
@@ -51,7 +51,7 @@ impl Gate {
 
     /// Checks the form and the seal of a packet, and decrypts it in place. This is the same for every role.
     #[inline]
-    pub fn parse<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Packet<'a>, Refusal> {
+    pub(super) fn parse<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Packet<'a>, Refusal> {
         match &mut self.checks {
             _ if bytes.len() > self.packet_max => Err(Refusal::Long { length: bytes.len() }),
             Checks::Sealed(guard) => guard.authenticate((socket, &self.destinations[socket]), bytes),
@@ -61,7 +61,11 @@ impl Gate {
 
     /// Like [`Gate::parse`], for a packet that may have to wait as bytes.
     #[inline]
-    pub fn authenticate<'a>(&mut self, socket: usize, bytes: &'a mut [u8]) -> Result<Authentic<'a>, Refusal> {
+    pub(super) fn authenticate<'a>(
+        &mut self,
+        socket: usize,
+        bytes: &'a mut [u8],
+    ) -> Result<Authentic<'a>, Refusal> {
         if matches!(self.checks, Checks::Plain(..)) && bytes.len() <= self.packet_max {
             return Ok(Authentic { packet: Packet::parse(bytes)?, bytes });
         }
@@ -92,17 +96,17 @@ impl Gate {
 
     /// The index of the socket that gets the packets of this group, or the direct ones.
     #[inline]
-    pub fn socket_of(&self, group: Option<Role>) -> usize {
+    pub(super) fn socket_of(&self, group: Option<Role>) -> usize {
         let own = self.destinations.len() - 1;
         group.and_then(|group| self.groups.iter().position(|other| *other == group)).unwrap_or(own)
     }
 
-    pub fn set_address(&mut self, address: SocketAddr) {
+    pub(super) fn set_address(&mut self, address: SocketAddr) {
         self.destinations.last_mut().expect("a process has a socket")[0] = Destination::process(address);
     }
 
     #[inline]
-    pub fn presence(&mut self) -> &mut Presence {
+    pub(super) fn presence(&mut self) -> &mut Presence {
         match &mut self.checks {
             Checks::Sealed(guard) => guard.presence(),
             Checks::Plain(presence, _) => presence,
@@ -110,7 +114,7 @@ impl Gate {
     }
 
     /// `None`: packets are not sealed.
-    pub fn guard(&mut self) -> Option<&mut Guard> {
+    pub(super) fn guard(&mut self) -> Option<&mut Guard> {
         match &mut self.checks {
             Checks::Sealed(guard) => Some(guard),
             Checks::Plain(..) => None,

@@ -45,7 +45,7 @@ struct Period {
 }
 
 impl LinkMeter {
-    pub fn new() -> LinkMeter {
+    pub(super) fn new() -> LinkMeter {
         LinkMeter {
             factor: 1,
             period: Period::default(),
@@ -57,13 +57,13 @@ impl LinkMeter {
     }
 
     /// The window that the link bears, as a multiple of the usual one.
-    pub fn factor(&self) -> usize {
+    pub(super) fn factor(&self) -> usize {
         self.factor
     }
 
     /// Counts a [run](crate::protocol::run::PacketRun) of packets. Returns whether the factor has changed.
     #[inline]
-    pub fn count(&mut self, now: Nanos, run: &[Packet<'_>]) -> bool {
+    pub(super) fn count(&mut self, now: Nanos, run: &[Packet<'_>]) -> bool {
         let (Some(first), Some(last)) = (run.first(), run.last()) else { return false };
         let (Some(from), Some(to)) = (number(first), number(last)) else { return false };
         let has_changed = now >= self.period.end && self.next_period(now);

@@ -12,7 +12,7 @@ use wire::{ProcessId, Role};
 /// A longer sample says more about a stalled host than about a path.
 const FAR: Nanos = 400 * MS;
 
-pub struct Paths {
+pub(super) struct Paths {
     peers: heapless::Vec<Path, { ACCEPTORS_MAX + PEERS_MAX }>,
     majority: usize,
     /// A peer that gives no sample for this long is gone.
@@ -27,7 +27,7 @@ struct Path {
 }
 
 impl Paths {
-    pub fn new(setup: &Setup) -> Paths {
+    pub(super) fn new(setup: &Setup) -> Paths {
         Paths {
             peers: heapless::Vec::new(),
             majority: setup.acceptors.len() / 2 + 1,
@@ -36,7 +36,7 @@ impl Paths {
     }
 
     /// Takes a sample, and returns what is known now.
-    pub fn measured(&mut self, now: Nanos, peer: ProcessId, round_trip: Nanos) -> RoundTrips {
+    pub(super) fn measured(&mut self, now: Nanos, peer: ProcessId, round_trip: Nanos) -> RoundTrips {
         let peer = (peer.role, peer.id);
         self.peers.retain(|path| path.peer == peer || now < path.sampled + self.lifetime);
         if self.peers.iter().all(|path| path.peer != peer) {

@@ -32,12 +32,12 @@ use wire::{Listener, ProcessId, Relay, Role, flags};
 use zerocopy::IntoBytes;
 
 /// How many copies of a proposal a process of a tree sends.
-pub const COPIES: usize = 2;
+pub(super) const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
-pub const CHAIN_MAX: usize = 6;
+pub(super) const CHAIN_MAX: usize = 6;
 /// From this round trip on, the hops of a chain cost more than the copies that it saves. A sample
 /// includes the 2 ms for which a follower of release 0.4 leaves packets unread.
-pub const FAR: Nanos = 7 * MS / 2;
+pub(super) const FAR: Nanos = 7 * MS / 2;
 /// How often the leader asks at most: in a tree or on a slow link, and in a quick chain.
 const ASK: Nanos = 20 * MS;
 const ASK_CHAIN: Nanos = 5 * MS;
@@ -70,7 +70,7 @@ const AVOID: Nanos = 2_000 * MS;
 
 /// Who passes the proposals of this process on, and to whom.
 #[derive(Default)]
-pub struct RelayTree {
+pub(super) struct RelayTree {
     /// How many copies each process sends: 1 in a chain.
     copies: usize,
     /// All listeners that are heard. The first `copies` get the proposals from this process, the next ones
@@ -140,13 +140,13 @@ impl RelayHealth {
 
 impl RelayTree {
     /// Allocates everything it will ever use.
-    pub fn new() -> RelayTree {
+    pub(super) fn new() -> RelayTree {
         let (listeners, relays) = (Vec::with_capacity(ROSTER_MAX), Vec::with_capacity(ROSTER_MAX));
         RelayTree { listeners, relays, direct: Vec::with_capacity(ROSTER_MAX), ..RelayTree::default() }
     }
 
     /// The listeners may be others now. `all`: how many there are with those that are not heard.
-    pub fn arrange(
+    pub(super) fn arrange(
         &mut self,
         able: impl Iterator<Item = Listener> + Clone,
         passive: impl Iterator<Item = Listener> + Clone,
@@ -180,7 +180,7 @@ impl RelayTree {
     }
 
     /// Who gets proposals from this process if it sends this many copies. `None`: all listeners do.
-    pub fn direct(&self, copies: usize) -> Option<&[SocketAddr]> {
+    pub(super) fn direct(&self, copies: usize) -> Option<&[SocketAddr]> {
         (copies < self.all && !self.direct.is_empty()).then_some(&self.direct)
     }
 
@@ -188,7 +188,7 @@ impl RelayTree {
     /// may be broken. A relay may also answer every question and get no long packet. Its requests for repairs
     /// would hide that, so the leader's own verdict counts too.
     /// Takes the bytes of this turn's proposals, and returns how many are surely new.
-    pub fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
+    pub(super) fn watch_repeats(&mut self, now: Nanos, bytes: usize, out: &Outbox) -> usize {
         let packets = out
             .counters()
             .repeats
@@ -203,7 +203,7 @@ impl RelayTree {
     }
 
     /// Votes take this long at present.
-    pub fn note_round_trip(&mut self, now: Nanos, round_trip: Nanos) {
+    pub(super) fn note_round_trip(&mut self, now: Nanos, round_trip: Nanos) {
         self.round_trip = round_trip;
         if round_trip >= SLOW {
             self.slow_until = now + SLOW_KEPT;
@@ -211,7 +211,7 @@ impl RelayTree {
     }
 
     /// This process sends proposals of so many bytes to all listeners.
-    pub fn sends(&mut self, now: Nanos, bytes: usize) {
+    pub(super) fn sends(&mut self, now: Nanos, bytes: usize) {
         if let Some(until) = self.trial.count(now, bytes) {
             (self.pays_until, self.avoided_until) = (0, until);
         }
@@ -229,7 +229,7 @@ impl RelayTree {
 
     /// Congestion control holds the proposals back. It keeps the queues short and the pace even, so neither the
     /// round trip nor a burst would show that the link is full.
-    pub fn note_full_path(&mut self, now: Nanos, is_policed: bool) {
+    pub(super) fn note_full_path(&mut self, now: Nanos, is_policed: bool) {
         if self.round_trip >= FAR || is_policed {
             self.slow_until = now + SLOW_KEPT;
         }
@@ -254,7 +254,7 @@ impl RelayTree {
 
     /// This process repairs what a listener has missed. The values of a tree may wait for that, but it is
     /// neither idle nor broken.
-    pub fn repairs(&mut self, now: Nanos) {
+    pub(super) fn repairs(&mut self, now: Nanos) {
         if self.pays(now) {
             self.pays_until = now + TREE_LULL;
         }
@@ -262,7 +262,7 @@ impl RelayTree {
 
     /// Decides which listeners get copies from this process, and returns how many. The others get them
     /// from these.
-    pub fn copies(&mut self, now: Nanos) -> usize {
+    pub(super) fn copies(&mut self, now: Nanos) -> usize {
         self.direct.clear();
         if !self.pays(now) {
             return self.all;
@@ -287,7 +287,7 @@ impl RelayTree {
     }
 
     /// Asks those who are to pass something on, if it is time to.
-    pub fn ask(&mut self, now: Nanos, out: &mut Outbox) {
+    pub(super) fn ask(&mut self, now: Nanos, out: &mut Outbox) {
         if !self.pays(now) {
             return self.direct.clear();
         }
@@ -311,12 +311,12 @@ impl RelayTree {
 
     /// When to ask and judge the relays again. A leader that waits behind a silent one has no other reason to act.
     #[inline]
-    pub fn next_question(&self) -> Option<Nanos> {
+    pub(super) fn next_question(&self) -> Option<Nanos> {
         (self.asked < self.pays_until && !self.direct.is_empty()).then(|| self.asked + self.interval())
     }
 
     /// A process says that it passes on what it gets.
-    pub fn hears(&mut self, now: Nanos, from: SocketAddr, answer: &Relay) {
+    pub(super) fn hears(&mut self, now: Nanos, from: SocketAddr, answer: &Relay) {
         let age = ((self.asked / US) as u32).wrapping_sub(answer.arrangement.get());
         let question = self.asked.checked_sub(Nanos::from(age) * US);
         let asked = self.listeners.iter().take(self.relays.len()).position(|one| one.at() == from);
@@ -345,7 +345,7 @@ impl RelayTree {
 
     /// Whether proposals may wait long at the links, as in a tree or on a slow link. It takes two relays to tell
     /// that from a late relay.
-    pub fn has_long_queues(&self, now: Nanos) -> bool {
+    pub(super) fn has_long_queues(&self, now: Nanos) -> bool {
         (self.listeners.len() > CHAIN_MAX || now < self.slow_until) && self.relays.len() > 1
     }
 
@@ -364,7 +364,7 @@ impl RelayTree {
 
 /// What this process passes on for another one.
 #[derive(Default)]
-pub struct Forwarding {
+pub(super) struct Forwarding {
     /// The leader, and until when it counts on this process.
     leader: Option<(ProcessId, Nanos)>,
     to: heapless::Vec<SocketAddr, COPIES>,
@@ -372,7 +372,7 @@ pub struct Forwarding {
 
 impl Forwarding {
     /// A leader asks this process to pass its proposals on.
-    pub fn asked(
+    pub(super) fn asked(
         &mut self,
         now: Nanos,
         (leader, from): (ProcessId, SocketAddr),
@@ -388,7 +388,7 @@ impl Forwarding {
 
     /// Whose proposals to pass on, and to whom.
     #[inline]
-    pub fn current(&self, now: Nanos) -> Option<(ProcessId, &[SocketAddr])> {
+    pub(super) fn current(&self, now: Nanos) -> Option<(ProcessId, &[SocketAddr])> {
         let (leader, _) = self.leader.filter(|(_, until)| now < *until && !self.to.is_empty())?;
         Some((leader, &self.to))
     }

@@ -29,7 +29,7 @@ struct Source {
 }
 
 /// The addresses from which processes were heard.
-pub struct Sources {
+pub(super) struct Sources {
     known: Box<[Option<Source>]>,
     /// The place of the last packet's sender, which often sends the next one, too.
     last: usize,
@@ -40,7 +40,7 @@ pub struct Sources {
 impl Sources {
     /// Allocates everything it will ever use. After `silence` a start may speak from another
     /// address.
-    pub fn new(role: Role, acceptors: &[u16], silence: Nanos) -> Sources {
+    pub(super) fn new(role: Role, acceptors: &[u16], silence: Nanos) -> Sources {
         Sources {
             known: vec![None; table_len(role)].into_boxed_slice(),
             last: 0,
@@ -54,7 +54,7 @@ impl Sources {
     /// # Errors
     /// [`Refusal::Source`] when the sender is heard from another address, or another acceptor from
     /// this one.
-    pub fn check(
+    pub(super) fn check(
         &mut self,
         now: Nanos,
         from: SocketAddr,

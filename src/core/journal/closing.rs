@@ -31,7 +31,7 @@ pub(super) enum Closing {
 
 impl Closing {
     /// Reads the mark of the segment with this header, whose file has `file_length` bytes.
-    pub fn read(
+    pub(super) fn read(
         source: &mut impl SegmentSource,
         header: &SegmentHeader,
         file_length: u64,

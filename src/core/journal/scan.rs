@@ -66,7 +66,7 @@ pub fn scan(
 
 /// Like [`scan`], from this place on, where a frame begins. The log before it may be gone.
 /// Unless that is the very beginning, it only samples segments that are known to be spares.
-pub fn scan_from(
+pub(super) fn scan_from(
     source: &mut impl SegmentSource,
     expected: Option<Owner>,
     from: LogPosition,

@@ -6,7 +6,7 @@ use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
 
 /// The first bytes of a segment, in every version of the format.
-pub const SEGMENT_MAGIC: [u8; 4] = *b"PXSG";
+pub(super) const SEGMENT_MAGIC: [u8; 4] = *b"PXSG";
 /// The version of the format. The magic, the version and the check have the same offsets in all
 /// versions, so that recovery can tell another version from damage.
 pub const FORMAT: u32 = 8;

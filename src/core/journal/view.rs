@@ -38,7 +38,7 @@ pub(super) struct SegmentView {
 
 impl SegmentView {
     /// Reads the header of a segment whose file has `length` bytes.
-    pub fn open(source: &mut impl SegmentSource, number: u64, length: u64) -> io::Result<SegmentView> {
+    pub(super) fn open(source: &mut impl SegmentSource, number: u64, length: u64) -> io::Result<SegmentView> {
         let mut front = alloc::vec![0; length.min(SECTOR as u64) as usize];
         source.read_at(number, 0, &mut front)?;
         let header = SegmentHeader::read(&front, number).ok().flatten();
@@ -56,7 +56,7 @@ impl SegmentView {
     }
 
     /// Finds out whether a segment without a header was one of this log's segments below `trimmed`.
-    pub fn find_previous_use(
+    pub(super) fn find_previous_use(
         &mut self,
         source: &mut impl SegmentSource,
         epoch: u64,
@@ -81,7 +81,7 @@ impl SegmentView {
 
     /// Ignores the rest of a segment that looks like an intact spare. Only a closing mark can prove
     /// that it is one.
-    pub fn skip_if_unused(&mut self, source: &mut impl SegmentSource) -> io::Result<()> {
+    pub(super) fn skip_if_unused(&mut self, source: &mut impl SegmentSource) -> io::Result<()> {
         if self.header.is_none() && self.looks_blank(source)? {
             self.length = self.length.min(BEGINNING);
         }
@@ -89,12 +89,17 @@ impl SegmentView {
     }
 
     /// Makes the next read go to the source.
-    pub fn discard_buffer(&mut self) {
+    pub(super) fn discard_buffer(&mut self) {
         self.buffered = 0..0;
     }
 
     /// Returns `count` bytes from `at` on, or fewer at the end of the segment.
-    pub fn bytes(&mut self, source: &mut impl SegmentSource, at: usize, count: usize) -> io::Result<&[u8]> {
+    pub(super) fn bytes(
+        &mut self,
+        source: &mut impl SegmentSource,
+        at: usize,
+        count: usize,
+    ) -> io::Result<&[u8]> {
         let end = at.saturating_add(count).min(self.length);
         if at >= end {
             return Ok(&[]);
@@ -107,7 +112,7 @@ impl SegmentView {
     }
 
     /// Returns the header and the bytes of the frame of this segment that begins at `at`, if one does.
-    pub fn frame(
+    pub(super) fn frame(
         &mut self,
         source: &mut impl SegmentSource,
         at: usize,
@@ -123,7 +128,7 @@ impl SegmentView {
     }
 
     /// Shows `look` each sector from `from` on, with its offset, until it returns something.
-    pub fn find<T>(
+    pub(super) fn find<T>(
         &mut self,
         source: &mut impl SegmentSource,
         from: usize,
@@ -138,7 +143,7 @@ impl SegmentView {
     }
 
     /// The offset of the last sector that matches.
-    pub fn last_sector(
+    pub(super) fn last_sector(
         &mut self,
         source: &mut impl SegmentSource,
         matches: impl Fn(&[u8]) -> bool,
@@ -153,7 +158,7 @@ impl SegmentView {
     }
 
     /// The range from the first to the last byte that is not zero, from `from` on.
-    pub fn remains(&mut self, source: &mut impl SegmentSource, from: usize) -> io::Result<Range<u64>> {
+    pub(super) fn remains(&mut self, source: &mut impl SegmentSource, from: usize) -> io::Result<Range<u64>> {
         let (mut start, mut end) = (None, 0);
         for at in (from..self.length).step_by(SECTOR) {
             let sector = self.bytes(source, at, SECTOR)?;

@@ -7,7 +7,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
 /// The part of a proposal that precedes its batch.
 #[derive(Clone, Copy, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
-pub struct ProposalHead {
+pub(super) struct ProposalHead {
     header: Header,
     body: Phase2a,
 }
@@ -18,7 +18,7 @@ impl ProposalHead {
     /// If these bytes begin with a fragment of a proposal, returns the head of the whole proposal and
     /// the index of the piece. The head has the fragment's sequence number, which is right for piece 0.
     #[inline]
-    pub fn of_fragment(bytes: &[u8]) -> Option<(ProposalHead, u8)> {
+    pub(super) fn of_fragment(bytes: &[u8]) -> Option<(ProposalHead, u8)> {
         let (header, rest) = Header::ref_from_prefix(bytes).ok()?;
         if header.kind != Kind::Phase2aFragment as u8 {
             return None;
@@ -32,7 +32,7 @@ impl ProposalHead {
     /// Joins each head with its batch, and passes the resulting proposals to `take` in runs. `batch` returns the
     /// batch of a head, which must have been parsed before.
     #[inline]
-    pub fn join<'a, 'b: 'a>(
+    pub(super) fn join<'a, 'b: 'a>(
         heads: &'a [ProposalHead],
         batch: impl Fn(&ProposalHead) -> &'b [u8],
         mut take: impl FnMut(&PacketRun<'a>),
@@ -47,18 +47,18 @@ impl ProposalHead {
     }
 
     #[inline]
-    pub fn instance(&self) -> u64 {
+    pub(super) fn instance(&self) -> u64 {
         self.body.instance.get()
     }
 
     #[inline]
-    pub fn ballot(&self) -> Ballot {
+    pub(super) fn ballot(&self) -> Ballot {
         self.body.ballot(self.sender())
     }
 
     /// The bytes of its batch.
     #[inline]
-    pub fn batch_length(&self) -> usize {
+    pub(super) fn batch_length(&self) -> usize {
         usize::from(self.header.length.get()) - BATCH_AT - self.header.trailer()
     }
 

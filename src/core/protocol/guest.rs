@@ -3,5 +3,5 @@
 //! - [`attendance`] tells the servers that a guest runs.
 //! - [`leader_lag`] notices a leader that lacks what a guest has already seen.
 
-pub mod attendance;
-pub mod leader_lag;
+pub(super) mod attendance;
+pub(super) mod leader_lag;

@@ -37,22 +37,26 @@ struct QueuedCommand {
 
 impl CommandQueue {
     #[inline]
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.commands.len()
     }
 
     #[inline]
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.commands.is_empty()
     }
 
     #[inline]
-    pub fn bytes(&self) -> usize {
+    pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
     #[inline]
-    pub fn push(&mut self, call: CallId, Command { id, bytes, is_validated, ruling, exact }: Command<'_>) {
+    pub(super) fn push(
+        &mut self,
+        call: CallId,
+        Command { id, bytes, is_validated, ruling, exact }: Command<'_>,
+    ) {
         let start = self.buffer.len();
         self.buffer.extend_from_slice(bytes);
         let ruling = ruling.map(|result| {
@@ -69,7 +73,7 @@ impl CommandQueue {
 
     /// Removes commands from the front for as long as `take` returns true.
     #[inline]
-    pub fn take_while(&mut self, mut take: impl FnMut(CallId, Command<'_>) -> bool) {
+    pub(super) fn take_while(&mut self, mut take: impl FnMut(CallId, Command<'_>) -> bool) {
         self.commands.take_while(|call, QueuedCommand { id, is_validated, ruling, exact, place }| {
             let (mut bytes, exact) = self.buffer[place.clone()].split_at(place.len() - *exact as usize);
             let ruling = ruling.map(|length| {
@@ -85,7 +89,7 @@ impl CommandQueue {
     }
 
     /// Removes the commands of these calls, and returns how many there were.
-    pub fn remove(&mut self, calls: &Range<CallId>) -> usize {
+    pub(super) fn remove(&mut self, calls: &Range<CallId>) -> usize {
         let count = self.commands.remove(calls, |command| self.bytes -= command.place.len());
         self.reclaim();
         count
@@ -93,7 +97,7 @@ impl CommandQueue {
 
     /// Frees the memory that no recent round of calls has needed.
     #[inline]
-    pub fn release_spare(&mut self, now: Nanos) {
+    pub(super) fn release_spare(&mut self, now: Nanos) {
         if now >= self.peak_since + SPARE_TIME {
             self.buffer.shrink_to(2 * self.peak.max(self.buffer.len()) + KEPT_BYTES);
             (self.peak, self.peak_since) = (0, now);

@@ -34,7 +34,7 @@ pub(super) struct ReadState {
 }
 
 impl Read {
-    pub fn new(id: CallId) -> Read {
+    pub(super) fn new(id: CallId) -> Read {
         Read { id, mark: None, follows: None }
     }
 }

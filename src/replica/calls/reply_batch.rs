@@ -57,18 +57,18 @@ impl ReplyBatch {
 }
 
 impl ReplyBuffer {
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.ends.len()
     }
 
     #[inline]
-    pub fn push(&mut self, reply: &[u8]) {
+    pub(super) fn push(&mut self, reply: &[u8]) {
         self.bytes.extend_from_slice(reply);
         self.ends.push(self.bytes.len());
     }
 
     /// Moves all replies of `other` to the end of this buffer.
-    pub fn append(&mut self, other: &mut ReplyBuffer) {
+    pub(super) fn append(&mut self, other: &mut ReplyBuffer) {
         if self.ends.is_empty() {
             return core::mem::swap(self, other);
         }
@@ -77,13 +77,13 @@ impl ReplyBuffer {
         self.ends.extend(other.ends.drain(..).map(|end| offset + end));
     }
 
-    pub fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.ends.clear();
         self.bytes.clear();
         self.bytes.shrink_to(KEPT_BYTES);
     }
 
-    pub fn slice(&self, first: usize, count: usize) -> ReplySlice<'_> {
+    pub(super) fn slice(&self, first: usize, count: usize) -> ReplySlice<'_> {
         ReplySlice { buffer: &self.bytes, start: 0, ends: &self.ends }.slice(first..first + count)
     }
 }

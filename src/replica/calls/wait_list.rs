@@ -21,38 +21,38 @@ impl<T> Default for WaitList<T> {
 
 impl<T> WaitList<T> {
     #[inline]
-    pub fn len(&self) -> usize {
+    pub(super) fn len(&self) -> usize {
         self.items.len() - self.gaps
     }
 
     #[inline]
-    pub fn is_empty(&self) -> bool {
+    pub(super) fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
     #[inline]
-    pub fn front(&self) -> Option<&T> {
+    pub(super) fn front(&self) -> Option<&T> {
         self.items.front()?.as_ref()
     }
 
     #[inline]
-    pub fn back(&self) -> Option<&T> {
+    pub(super) fn back(&self) -> Option<&T> {
         self.items.back()?.as_ref()
     }
 
     #[inline]
-    pub fn iter_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut T> {
+    pub(super) fn iter_mut(&mut self) -> impl DoubleEndedIterator<Item = &mut T> {
         self.items.iter_mut().filter_map(Option::as_mut)
     }
 
     /// Appends an item whose id is above all others.
     #[inline]
-    pub fn push(&mut self, id: CallId, item: T) {
+    pub(super) fn push(&mut self, id: CallId, item: T) {
         self.ids.push_back(id);
         self.items.push_back(Some(item));
     }
 
-    pub fn pop_front(&mut self) -> Option<T> {
+    pub(super) fn pop_front(&mut self) -> Option<T> {
         self.ids.pop_front();
         let item = self.items.pop_front()?;
         self.tidy();
@@ -61,7 +61,7 @@ impl<T> WaitList<T> {
 
     /// Removes items from the front for as long as `take` returns true.
     #[inline]
-    pub fn take_while(&mut self, mut take: impl FnMut(CallId, &T) -> bool) {
+    pub(super) fn take_while(&mut self, mut take: impl FnMut(CallId, &T) -> bool) {
         let mut taken = 0;
         for (id, item) in self.ids.iter().zip(&self.items) {
             match item {
@@ -77,7 +77,7 @@ impl<T> WaitList<T> {
     }
 
     /// Removes the items with these ids, hands them to `each`, and returns how many there were.
-    pub fn remove(&mut self, ids: &Range<CallId>, each: impl FnMut(T)) -> usize {
+    pub(super) fn remove(&mut self, ids: &Range<CallId>, each: impl FnMut(T)) -> usize {
         let Some(first) = self.position(ids.start) else { return 0 };
         let end = first + self.ids.range(first..).take_while(|id| **id < ids.end).count();
         let count = self.items.range_mut(first..end).filter_map(Option::take).map(each).count();

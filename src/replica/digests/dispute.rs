@@ -12,7 +12,7 @@ use wire::Agreement;
 impl Digests {
     /// A replica that was cut off in a dispute listens for the older ones before it answers again, because their
     /// silence has meant nothing. The dispute still expires, so that a lone survivor offers its state.
-    pub fn watch_connection(&mut self, now: Nanos, hears_majority: bool) {
+    pub(crate) fn watch_connection(&mut self, now: Nanos, hears_majority: bool) {
         let has_rival = || {
             self.agreement == Agreement::Disputed
                 && self.peers.values().any(|peer| peer.older_start.is_some())
@@ -25,7 +25,7 @@ impl Digests {
 
     /// Whether the replica yields, or does not know yet whether it must.
     #[inline]
-    pub fn holds_answers(&self) -> bool {
+    pub(crate) fn holds_answers(&self) -> bool {
         self.yields | self.listens_until.is_some()
     }
 

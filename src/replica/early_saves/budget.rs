@@ -36,19 +36,19 @@ pub(super) struct Budget {
 
 impl Budget {
     /// `bytes` is the length of the loaded snapshot. Its capture may be slow, so calls are spared one for a while.
-    pub fn new(bytes: u64) -> Budget {
+    pub(super) fn new(bytes: u64) -> Budget {
         Budget { write_debt: BYTE_PAUSE * bytes, bytes, ..Budget::default() }
     }
 
     /// Reduces the debts by the time that has passed.
-    pub fn pay(&mut self, now: Nanos) {
+    pub(super) fn pay(&mut self, now: Nanos) {
         let passed = now - self.paid_at.replace(now).unwrap_or(now);
         self.debt = self.debt.saturating_sub(passed);
         self.write_debt = self.write_debt.saturating_sub(passed);
     }
 
     /// Whether an early save may begin. A state that keeps changing takes no credit, so that is left for its rest.
-    pub fn allows(&self, is_at_rest: bool) -> bool {
+    pub(super) fn allows(&self, is_at_rest: bool) -> bool {
         self.bytes <= BYTES_MAX
             && match is_at_rest {
                 true => self.debt <= CREDIT,
@@ -56,25 +56,25 @@ impl Budget {
             }
     }
 
-    pub fn is_capture_slow(&self) -> bool {
+    pub(super) fn is_capture_slow(&self) -> bool {
         self.capture > QUICK_CAPTURE
     }
 
-    pub fn begin_capture(&mut self, now: Nanos) {
+    pub(super) fn begin_capture(&mut self, now: Nanos) {
         self.begun = now;
     }
 
-    pub fn end_capture(&mut self, now: Nanos) {
+    pub(super) fn end_capture(&mut self, now: Nanos) {
         self.capture = now - self.begun;
     }
 
     /// Notes the length of a snapshot. `None`: its save has failed.
-    pub fn measure(&mut self, bytes: Option<u64>) {
+    pub(super) fn measure(&mut self, bytes: Option<u64>) {
         self.bytes = bytes.unwrap_or(self.bytes);
     }
 
     /// Charges the early save that ends now. One that has failed may have written as much as the last snapshot.
-    pub fn charge(&mut self, now: Nanos) {
+    pub(super) fn charge(&mut self, now: Nanos) {
         self.pay(now);
         self.debt += (TIME_FACTOR * self.capture).max(BYTE_PAUSE * (self.bytes + OVERHEAD));
         self.write_debt = TIME_FACTOR * (now - self.begun);

@@ -17,18 +17,18 @@ pub(super) struct NoteOutbox {
 
 impl NoteOutbox {
     /// `None` until a note was submitted.
-    pub fn run(&self, id: u16) -> Option<Run> {
+    pub(super) fn run(&self, id: u16) -> Option<Run> {
         self.last.map(|(session, _)| (id, session))
     }
 
     /// Whether every note has reached the log.
-    pub fn is_delivered(&self, latest: &Session) -> bool {
+    pub(super) fn is_delivered(&self, latest: &Session) -> bool {
         self.texts.is_empty() && self.last.is_none_or(|(_, number)| number <= latest.values - latest.former)
     }
 
     /// Returns whether the client should take a turn.
     #[cold]
-    pub fn submit(&mut self, latest: &Session, client: &mut Client) -> bool {
+    pub(super) fn submit(&mut self, latest: &Session, client: &mut Client) -> bool {
         if client.certain_session() != Some(latest.incarnation) {
             return client.begin_session();
         }

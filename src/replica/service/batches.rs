@@ -14,10 +14,10 @@ pub(super) struct Batches {
 }
 
 impl Batches {
-    pub const AT_START: Batches = Batches { is_supported: None, is_open: true };
+    pub(super) const AT_START: Batches = Batches { is_supported: None, is_open: true };
 
     #[inline]
-    pub fn open(&mut self) {
+    pub(super) fn open(&mut self) {
         self.is_open = true;
     }
 }

@@ -285,7 +285,7 @@ impl<M: Machine> Service<M> {
 
 impl ShapeRecord {
     /// Takes nothing unless there is a whole record.
-    pub fn read(from: &mut &[u8]) -> Option<ShapeRecord> {
+    pub(super) fn read(from: &mut &[u8]) -> Option<ShapeRecord> {
         let rest = &mut from.strip_prefix(&RECORDED)?;
         let (origin, outcomes, shape) = (take_number(rest)?, take_number(rest)?, take_bytes(rest)?.into());
         *from = rest;

@@ -154,18 +154,18 @@ impl Identity {
 
 impl Label {
     /// No release has this version, so those before 0.6 refuse the state.
-    pub const UNBEGUN: u32 = 0;
+    pub(super) const UNBEGUN: u32 = 0;
     /// Of a state whose bookkeeping has no label.
-    pub const NONE: Label = Label { name: ServiceName::NONE, version: FIRST_VERSION, type_hash: 0 };
+    pub(super) const NONE: Label = Label { name: ServiceName::NONE, version: FIRST_VERSION, type_hash: 0 };
 
-    pub fn write(&self, to: &mut Vec<u8>) {
+    pub(super) fn write(&self, to: &mut Vec<u8>) {
         to.extend_from_slice(&LABELLED);
         to.extend_from_slice(&self.name.to_be_bytes());
         put_numbers(to, [self.version.into(), self.type_hash]);
     }
 
     /// Takes nothing unless there is a whole label.
-    pub fn read(from: &mut &[u8]) -> Option<Label> {
+    pub(super) fn read(from: &mut &[u8]) -> Option<Label> {
         let (name, mut rest) = from.strip_prefix(&LABELLED)?.split_first_chunk()?;
         let (version, type_hash) = (take_number(&mut rest)?.try_into().ok()?, take_number(&mut rest)?);
         *from = rest;

@@ -15,17 +15,21 @@ pub(super) struct Checklist<R> {
 }
 
 impl<R: io::Read> Checklist<R> {
-    pub fn new(files: Vec<ArchiveFile>) -> Checklist<R> {
+    pub(super) fn new(files: Vec<ArchiveFile>) -> Checklist<R> {
         Checklist { files, reader: None }
     }
 
-    pub fn is_done(&self) -> bool {
+    pub(super) fn is_done(&self) -> bool {
         self.files.is_empty()
     }
 
     /// Reads about `budget` bytes, and returns how many. The archive sets aside each file that is
     /// damaged, and takes back one that is intact again.
-    pub fn advance<S: ArchiveSource<Reader = R>>(&mut self, archive: &mut Archive<S>, budget: u64) -> u64 {
+    pub(super) fn advance<S: ArchiveSource<Reader = R>>(
+        &mut self,
+        archive: &mut Archive<S>,
+        budget: u64,
+    ) -> u64 {
         let mut bytes = 0;
         while let Some(&file) = self.files.last().filter(|_| bytes < budget) {
             let step = archive.has(file).then(|| self.step(&mut FileSource(&mut archive.source, file)));

@@ -69,7 +69,7 @@ pub(super) struct Switches(Vec<(ServiceName, Position)>);
 
 impl Outline {
     /// A restore from this backup alone needs all instances below this one.
-    pub fn needed_until(&self) -> u64 {
+    pub(super) fn needed_until(&self) -> u64 {
         let states = self.states.iter().filter(|_| !self.is_whole).map(|(_, until)| *until);
         states.fold(self.checkpoint_until, u64::max)
     }
@@ -146,7 +146,7 @@ impl<S: ArchiveSource> Archive<S> {
 
 impl Selection {
     /// The base, and the other backups that give a state.
-    pub fn fulls(&self) -> Vec<ArchiveFile> {
+    pub(super) fn fulls(&self) -> Vec<ArchiveFile> {
         let mut files = Vec::from_iter(self.states.iter().map(|(_, file)| *file).chain([self.base.file]));
         files.sort();
         files.dedup();
@@ -155,7 +155,7 @@ impl Selection {
 
     /// `switches` must cover the log from the base to the point. `resumes` tells from which
     /// position of this log a state needs the values.
-    pub fn shortfalls(
+    pub(super) fn shortfalls(
         &self,
         services: &[ServiceName],
         switches: &Switches,
@@ -184,7 +184,7 @@ impl Shortfall {
 }
 
 impl Switches {
-    pub fn note(&mut self, &ArchivedValue { origin, bytes, .. }: &ArchivedValue<'_>) {
+    pub(super) fn note(&mut self, &ArchivedValue { origin, bytes, .. }: &ArchivedValue<'_>) {
         let Some(envelope) = Envelope::open(origin.session, origin.sequence, bytes) else { return };
         let change = envelope.context.and_then(|context| context.change);
         if let Some(Change::Upgrade { service, .. } | Change::Begin { service, .. }) = change {
@@ -198,7 +198,7 @@ impl Switches {
     }
 
     /// Adds the switches of a later part of the log.
-    pub fn append(&mut self, later: &Switches) {
+    pub(super) fn append(&mut self, later: &Switches) {
         later.0.iter().for_each(|&(service, position)| self.record(service, position));
     }
 

@@ -20,7 +20,7 @@ const LIMITS: &str = "unfinished-limits";
 /// Syncing more at once would delay the next short segment.
 const SEGMENT_BYTES: u64 = 32 << 20;
 
-pub struct ArchiveStore<D: Directory> {
+pub(super) struct ArchiveStore<D: Directory> {
     directory: D,
     short: Option<SegmentDraft<D::File>>,
     long: Option<SegmentDraft<D::File>>,
@@ -28,7 +28,7 @@ pub struct ArchiveStore<D: Directory> {
     pub end: Option<u64>,
 }
 
-pub struct Draft<F>(F);
+pub(super) struct Draft<F>(F);
 
 struct SegmentDraft<F> {
     writer: BackupWriter<Draft<F>>,
@@ -36,11 +36,11 @@ struct SegmentDraft<F> {
 }
 
 impl<D: Directory> ArchiveStore<D> {
-    pub fn new(directory: D) -> ArchiveStore<D> {
+    pub(super) fn new(directory: D) -> ArchiveStore<D> {
         ArchiveStore { directory, short: None, long: None, end: None }
     }
 
-    pub fn append(
+    pub(super) fn append(
         &mut self,
         now: Nanos,
         (instance, batch): (u64, Batch<'_>),
@@ -60,18 +60,18 @@ impl<D: Directory> ArchiveStore<D> {
     }
 
     /// Since when a batch waits to become durable.
-    pub fn unsynced_since(&self) -> Option<Nanos> {
+    pub(super) fn unsynced_since(&self) -> Option<Nanos> {
         self.short.as_ref().map(|draft| draft.begun)
     }
 
-    pub fn is_long_due(&self, now: Nanos, interval: Nanos) -> bool {
+    pub(super) fn is_long_due(&self, now: Nanos, interval: Nanos) -> bool {
         self.long
             .as_ref()
             .is_some_and(|long| now - long.begun >= interval || long.writer.written >= SEGMENT_BYTES)
     }
 
     /// Makes all batches durable, in the long segment or the short one. `label` describes their log.
-    pub fn finish_segment(
+    pub(super) fn finish_segment(
         &mut self,
         is_long: bool,
         label: &Contents,
@@ -86,19 +86,23 @@ impl<D: Directory> ArchiveStore<D> {
         self.publish(name, writer.into_sink(), ArchiveFile::of(FileKind::Segment, &contents, time)).map(Some)
     }
 
-    pub fn begin_full(&mut self) -> io::Result<Draft<D::File>> {
+    pub(super) fn begin_full(&mut self) -> io::Result<Draft<D::File>> {
         self.directory.create(FULL).map(Draft)
     }
 
-    pub fn finish_full(&mut self, draft: Draft<D::File>, file: ArchiveFile) -> io::Result<ArchiveFile> {
+    pub(super) fn finish_full(
+        &mut self,
+        draft: Draft<D::File>,
+        file: ArchiveFile,
+    ) -> io::Result<ArchiveFile> {
         self.publish(FULL, draft, file)
     }
 
-    pub fn discard_full(&mut self) {
+    pub(super) fn discard_full(&mut self) {
         let _ = self.directory.remove(FULL); // the next draft replaces it in any case
     }
 
-    pub fn discard_drafts(&mut self) {
+    pub(super) fn discard_drafts(&mut self) {
         (self.short, self.long) = (None, None);
         for name in [FULL, SHORT, LONG, LIMITS] {
             let _ = self.directory.remove(name); // as above
@@ -106,18 +110,18 @@ impl<D: Directory> ArchiveStore<D> {
     }
 
     /// Makes the names of all files durable.
-    pub fn sync(&mut self) -> io::Result<()> {
+    pub(super) fn sync(&mut self) -> io::Result<()> {
         self.directory.sync()
     }
 
-    pub fn delete(&mut self, file: ArchiveFile) -> io::Result<()> {
+    pub(super) fn delete(&mut self, file: ArchiveFile) -> io::Result<()> {
         match self.directory.remove(&file.to_string()) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed,
         }
     }
 
-    pub fn store_limits(&mut self, retention: Retention) -> io::Result<()> {
+    pub(super) fn store_limits(&mut self, retention: Retention) -> io::Result<()> {
         let mut draft = self.directory.create(LIMITS)?;
         draft.write_all(retention.text().as_bytes())?;
         self.directory.sync_file(draft)?;

@@ -70,7 +70,7 @@ impl ArchivedValue<'_> {
 }
 
 impl Base {
-    pub fn log_state(&self) -> LogState {
+    pub(super) fn log_state(&self) -> LogState {
         self.checkpoint.state().unwrap_or_else(|| LogState::new(NO_INTERVAL))
     }
 }
@@ -192,12 +192,12 @@ impl<S: ArchiveSource> Archive<S> {
 }
 
 impl<R> BatchCursor<R> {
-    pub fn new(base: &Base) -> BatchCursor<R> {
+    pub(super) fn new(base: &Base) -> BatchCursor<R> {
         let (file_time, origin) = (base.file.time, base.contents.origin.clone());
         BatchCursor { file_time, origin, ..BatchCursor::at(base.file.first) }
     }
 
-    pub fn at(next: u64) -> BatchCursor<R> {
+    pub(super) fn at(next: u64) -> BatchCursor<R> {
         BatchCursor {
             next,
             sighting: None,
@@ -209,7 +209,7 @@ impl<R> BatchCursor<R> {
     }
 
     /// The present batch.
-    pub fn bytes(&self) -> &[u8] {
+    pub(super) fn bytes(&self) -> &[u8] {
         &self.bytes
     }
 }

@@ -7,7 +7,7 @@ use core::net::SocketAddr;
 
 /// After this much silence the next peer is asked as well. A snapshot may stop its replica for as long,
 /// so all are asked only if the first seems stuck.
-pub const PATIENCE: Nanos = 10_000 * MS;
+pub(super) const PATIENCE: Nanos = 10_000 * MS;
 /// The pause before a peer is asked again. A replica offers nothing while it starts, and may be busy.
 const PAUSE_AFTER_NOTHING: Nanos = 1_000 * MS;
 const PAUSE_AFTER_FAILURE: Nanos = 4_000 * MS;
@@ -16,7 +16,7 @@ const FAILURES_MAX: u32 = 3;
 
 /// How a request to a peer stands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Attempt {
+pub(super) enum Attempt {
     Running,
     /// The peer offers no state at present.
     Nothing,
@@ -33,7 +33,7 @@ struct Peer {
     failures: u32,
 }
 
-pub struct StateSearch {
+pub(super) struct StateSearch {
     /// The log names replicas, or is of no use without a state.
     is_expected: bool,
     /// Learners that have not been heard by then are not waited for.
@@ -42,12 +42,12 @@ pub struct StateSearch {
 }
 
 impl StateSearch {
-    pub fn new(is_expected: bool, deadline: Nanos) -> StateSearch {
+    pub(super) fn new(is_expected: bool, deadline: Nanos) -> StateSearch {
         StateSearch { is_expected, deadline, asked: Vec::new() }
     }
 
     /// The peer to ask now.
-    pub fn next(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<SocketAddr> {
+    pub(super) fn next(&mut self, now: Nanos, peers: &[SocketAddr]) -> Option<SocketAddr> {
         if self.asked.iter().any(|peer| peer.attempt == Attempt::Running && now < peer.heard + PATIENCE) {
             return None;
         }
@@ -61,7 +61,7 @@ impl StateSearch {
     }
 
     /// Takes note of an attempt's progress or end.
-    pub fn note(&mut self, now: Nanos, address: SocketAddr, attempt: Attempt) {
+    pub(super) fn note(&mut self, now: Nanos, address: SocketAddr, attempt: Attempt) {
         let at = self.asked.iter().position(|peer| peer.address == address).unwrap_or_else(|| {
             self.asked.push(Peer { address, attempt, heard: now, failures: 0 });
             self.asked.len() - 1
@@ -72,19 +72,19 @@ impl StateSearch {
     }
 
     /// Whether a request to this peer has brought nothing for [`PATIENCE`].
-    pub fn is_overdue(&self, now: Nanos, address: SocketAddr) -> bool {
+    pub(super) fn is_overdue(&self, now: Nanos, address: SocketAddr) -> bool {
         let is_silent = |peer: &Peer| peer.attempt == Attempt::Running && now >= peer.heard + PATIENCE;
         self.asked.iter().any(|peer| peer.address == address && is_silent(peer))
     }
 
     /// Whether nothing more can come. Ask after [`StateSearch::next`].
-    pub fn is_exhausted(&self, now: Nanos) -> bool {
+    pub(super) fn is_exhausted(&self, now: Nanos) -> bool {
         let is_over = |peer: &Peer| peer.attempt != Attempt::Running && self.retry_at(peer).is_none();
         now >= self.deadline && self.asked.iter().all(is_over)
     }
 
     /// Whether a peer that may have a state did not give it.
-    pub fn has_failure(&self) -> bool {
+    pub(super) fn has_failure(&self) -> bool {
         self.asked.iter().any(|peer| peer.attempt == Attempt::Failed)
     }
 

@@ -6,7 +6,7 @@ use zerocopy::FromZeros;
 
 /// How many packets of a sender, over all destinations, may overtake one another. That is far more
 /// than a network reorders, and packets that wait in other sockets do not count.
-pub const WINDOW: u64 = BITS - 64;
+pub(super) const WINDOW: u64 = BITS - 64;
 
 const WORDS: usize = 64;
 const BITS: u64 = WORDS as u64 * 64;
@@ -14,14 +14,14 @@ const BITS: u64 = WORDS as u64 * 64;
 /// A ring of bits as in RFC 6479: the word of the newest packet replaces that of the oldest.
 #[derive(FromZeros)]
 #[repr(C)]
-pub struct ReplayWindow {
+pub(super) struct ReplayWindow {
     /// One above the highest number that came, or 0 before any.
     next: u64,
     came: [u64; WORDS],
 }
 
 /// `N` windows for each of many places. They take no memory before their first use.
-pub struct Windows<const N: usize> {
+pub(super) struct Windows<const N: usize> {
     /// In the order of their first use.
     used: Vec<[ReplayWindow; N]>,
     /// For each place, where its windows are.
@@ -30,18 +30,18 @@ pub struct Windows<const N: usize> {
 
 impl<const N: usize> Windows<N> {
     /// Allocates everything it will ever use.
-    pub fn new(places: usize) -> Windows<N> {
+    pub(super) fn new(places: usize) -> Windows<N> {
         assert!(places <= 1 << u16::BITS);
         Windows { used: Vec::with_capacity(places), index: alloc::vec![None; places].into() }
     }
 
     #[inline]
-    pub fn get(&self, place: usize) -> Option<&[ReplayWindow; N]> {
+    pub(super) fn get(&self, place: usize) -> Option<&[ReplayWindow; N]> {
         self.index[place].map(|at| &self.used[usize::from(at)])
     }
 
     #[inline]
-    pub fn get_mut(&mut self, place: usize) -> &mut [ReplayWindow; N] {
+    pub(super) fn get_mut(&mut self, place: usize) -> &mut [ReplayWindow; N] {
         let at = *self.index[place].get_or_insert_with(|| {
             self.used.push(FromZeros::new_zeroed());
             (self.used.len() - 1) as u16
@@ -51,14 +51,14 @@ impl<const N: usize> Windows<N> {
 }
 
 impl ReplayWindow {
-    pub fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         if self.next > 0 {
             self.zero();
         }
     }
 
     /// Whether the packet with this number is certainly new.
-    pub fn is_new(&self, number: u64) -> bool {
+    pub(super) fn is_new(&self, number: u64) -> bool {
         if number >= self.next {
             return true;
         }
@@ -67,7 +67,7 @@ impl ReplayWindow {
 
     /// Notes that the packet with this number came.
     #[inline]
-    pub fn mark(&mut self, number: u64) {
+    pub(super) fn mark(&mut self, number: u64) {
         if number >= self.next {
             // The words in between held packets that are too old now.
             let newest = self.next.saturating_sub(1) / 64;

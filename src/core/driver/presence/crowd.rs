@@ -29,7 +29,7 @@ const SPREAD: Nanos = 2_000 * MS;
 const SLOWER: u64 = 8;
 
 #[derive(Default)]
-pub struct CrowdControl {
+pub(super) struct CrowdControl {
     /// What the role published in its last turn.
     guest: GuestState,
     /// Some server has asked this guest through a group.
@@ -42,7 +42,7 @@ pub struct CrowdControl {
 
 impl CrowdControl {
     /// Whether one more new guest may be challenged now.
-    pub fn admits_newcomer(&mut self, now: Nanos) -> bool {
+    pub(super) fn admits_newcomer(&mut self, now: Nanos) -> bool {
         self.newcomers.try_spend(now, NEWCOMER_COST, NEWCOMER_BURST)
     }
 }

@@ -18,7 +18,7 @@ const PAUSES: [Nanos; 3] = [GUEST_BEAT, GUEST_BEAT, 2 * GUEST_BEAT];
 const VOTES: usize = 2;
 
 #[derive(Default)]
-pub struct Beats {
+pub(super) struct Beats {
     /// When this process last sent or heard of a proposal or a campaign.
     pub active: Nanos,
     /// When quiet listeners last got each kind.
@@ -39,12 +39,12 @@ enum Beat {
 impl Beats {
     /// Whether a packet of this kind shows that the cluster is at work.
     #[inline]
-    pub fn is_activity(kind: Kind) -> bool {
+    pub(super) fn is_activity(kind: Kind) -> bool {
         matches!(kind, Kind::Phase2a | Kind::Phase2aFragment | Kind::Phase1a)
     }
 
     /// Decides which of the packets in the outbox go to quiet listeners.
-    pub fn decide(&mut self, now: Nanos, is_wide: bool, out: &Outbox, held: &[u8]) {
+    pub(super) fn decide(&mut self, now: Nanos, is_wide: bool, out: &Outbox, held: &[u8]) {
         let mut is_queued = [false; PAUSES.len()];
         for (to, bytes) in out.queued(held) {
             let (To::Group(group), Some((kind, length))) = (to, headers(bytes).next()) else { continue };
@@ -66,7 +66,7 @@ impl Beats {
     }
 
     /// Whether quiet listeners get this run of packets.
-    pub fn passes(&self, group: Role, bytes: &[u8], trailer: usize) -> bool {
+    pub(super) fn passes(&self, group: Role, bytes: &[u8], trailer: usize) -> bool {
         headers(bytes).any(|(kind, length)| match beat_of(group, kind, length, trailer) {
             Beat::News => true,
             Beat::Routine(at) => !self.skipped[at],

@@ -12,7 +12,7 @@ use wire::{Listener, Role, traits};
 const ORDER: [Role; 5] = [Role::Acceptor, Role::Learner, Role::Proposer, Role::Client, Role::Observer];
 
 /// Listeners of one group.
-pub struct GroupList {
+pub(super) struct GroupList {
     all: Vec<SocketAddr>,
     /// How many get proposals and votes through a sibling, or are spared them. They come first.
     sharers: usize,
@@ -21,18 +21,18 @@ pub struct GroupList {
 }
 
 impl GroupList {
-    pub fn with_capacity(most: usize) -> GroupList {
+    pub(super) fn with_capacity(most: usize) -> GroupList {
         GroupList { all: Vec::with_capacity(most), sharers: 0, present: 0 }
     }
 
     /// `is_shared`: without those whose siblings get the packet. `is_shut`: without the silent ones.
     #[inline]
-    pub fn addresses(&self, is_shared: bool, is_shut: bool) -> &[SocketAddr] {
+    pub(super) fn addresses(&self, is_shared: bool, is_shut: bool) -> &[SocketAddr] {
         &self.all
             [if is_shared { self.sharers } else { 0 }..if is_shut { self.present } else { self.all.len() }]
     }
 
-    pub fn silent(&self) -> &[SocketAddr] {
+    pub(super) fn silent(&self) -> &[SocketAddr] {
         &self.all[self.present..]
     }
 }

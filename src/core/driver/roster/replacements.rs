@@ -12,7 +12,7 @@ use core::net::SocketAddr;
 use wire::{ProcessId, Role};
 
 #[derive(Default)]
-pub struct Replacements {
+pub(super) struct Replacements {
     /// The latest addresses that a member list has dropped.
     retired: heapless::HistoryBuf<SocketAddr, { 4 * ACCEPTORS_MAX }>,
     follows_list: bool,
@@ -22,7 +22,7 @@ pub struct Replacements {
 
 impl Replacements {
     /// A member list has come.
-    pub fn note(&mut self, before: &[ListedMember], after: &[ListedMember]) {
+    pub(super) fn note(&mut self, before: &[ListedMember], after: &[ListedMember]) {
         // A second entry of a member comes from the file, which may still have the replaced host.
         let first = |like: &ListedMember| after.iter().find(|one| (one.role, one.id) == (like.role, like.id));
         let is_kept = |address: &SocketAddr| {
@@ -37,7 +37,7 @@ impl Replacements {
     }
 
     /// A name has other addresses now.
-    pub fn note_resolved(&mut self) {
+    pub(super) fn note_resolved(&mut self) {
         self.owes_greetings |= self.follows_list;
     }
 

@@ -28,7 +28,7 @@ const GREETING_INTERVAL: Nanos = 500 * MS;
 
 /// How much of one group's traffic its silent members get.
 #[derive(Clone, Copy, Default)]
-pub struct Trickle {
+pub(super) struct Trickle {
     bucket: TokenBucket,
     /// This turn's packets do not go to silent members.
     pub is_shut: bool,
@@ -38,7 +38,7 @@ pub struct Trickle {
 
 /// The probes that a listener has not answered.
 #[derive(Clone, Copy, Default)]
-pub struct Probes {
+pub(super) struct Probes {
     first: Nanos,
     count: u32,
 }

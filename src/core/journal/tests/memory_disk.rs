@@ -119,7 +119,7 @@ impl MemoryDisk {
 
 /// Raises a log to level 4, and fills and trims it several times. Afterwards it is at the beginning of
 /// a reused segment, and has spares full of old frames.
-pub fn wear(journal: &mut Journal<&mut MemoryDisk>) {
+pub(crate) fn wear(journal: &mut Journal<&mut MemoryDisk>) {
     let (raise, length) = (wire::Control::Raise { level: 4 }.to_batch(), journal.medium.segment_len);
     let batch = wire::Batch::parse(&raise).expect("it is a batch");
     for (segment, records) in [(5, 1), (8, 9), (10, 1), (11, 9)] {

@@ -28,7 +28,7 @@ pub(super) struct History {
 impl History {
     /// Somebody asks. A request that repeats a part of its earlier one replaces that one. A stream has
     /// several requests in flight, which name other instances.
-    pub fn ask(&mut self, fetch: &Fetch, ranges: &[RangeRecord]) {
+    pub(super) fn ask(&mut self, fetch: &Fetch, ranges: &[RangeRecord]) {
         let first = RangeRecord::all(ranges).next().map(|range| range.first);
         let job = Job {
             to: fetch.to(),
@@ -53,12 +53,12 @@ impl History {
         }
     }
 
-    pub fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.jobs.clear();
     }
 
     /// Sends some of what was asked for.
-    pub fn send(&mut self, state: &AcceptorState, out: &mut Outbox) {
+    pub(super) fn send(&mut self, state: &AcceptorState, out: &mut Outbox) {
         let Some(mut job) = self.jobs.pop_front() else { return };
         let burst = if out.is_durable() { FETCH_BURST_DURABLE } else { FETCH_BURST };
         let (first_packet, mut looked) = (out.sequence(), 0);
@@ -88,7 +88,7 @@ impl History {
     }
 
     /// Sends what was read from the disk for the first job, if that is what it waits for.
-    pub fn send_old(&mut self, state: &AcceptorState, old: &OldBatches, out: &mut Outbox) {
+    pub(super) fn send_old(&mut self, state: &AcceptorState, old: &OldBatches, out: &mut Outbox) {
         let waits = |job: &&Job| job.ranges.first().is_some_and(|range| range.first == old.range().first);
         if self.jobs.front().filter(waits).is_none() {
             return;

@@ -7,7 +7,7 @@
 /// Each run of the acceptor spends one part in this many of the space that is left.
 const SHARE: u64 = 4;
 
-pub struct PromiseBudget {
+pub(super) struct PromiseBudget {
     segment_len: u64,
     /// The journal's volume at which promises end. `None`: the disk is not full.
     limit: Option<u64>,
@@ -15,12 +15,12 @@ pub struct PromiseBudget {
 }
 
 impl PromiseBudget {
-    pub fn new(segment_len: u64) -> PromiseBudget {
+    pub(super) fn new(segment_len: u64) -> PromiseBudget {
         PromiseBudget { segment_len, limit: None, volume: 0 }
     }
 
     /// The journal has `room` bytes for batches, and has taken `volume` bytes in all.
-    pub fn update(&mut self, room: u64, volume: u64) {
+    pub(super) fn update(&mut self, room: u64, volume: u64) {
         self.volume = volume;
         if room > 0 {
             self.limit = None;
@@ -30,7 +30,7 @@ impl PromiseBudget {
         }
     }
 
-    pub fn is_spent(&self) -> bool {
+    pub(super) fn is_spent(&self) -> bool {
         self.limit.is_some_and(|limit| self.volume >= limit)
     }
 }

@@ -43,7 +43,7 @@ pub(super) struct LeaderView {
 }
 
 impl LeaderView {
-    pub fn new() -> LeaderView {
+    pub(super) fn new() -> LeaderView {
         LeaderView {
             log_id: 0,
             log_heard: 0,
@@ -60,70 +60,70 @@ impl LeaderView {
 
     /// The log in which the values are decided, or 0.
     #[inline]
-    pub fn log_id(&self) -> u32 {
+    pub(super) fn log_id(&self) -> u32 {
         self.log_id
     }
 
     /// Whether a leader in that log was heard within this time.
     #[inline]
-    pub fn hears_log(&self, now: Nanos, within: Nanos) -> bool {
+    pub(super) fn hears_log(&self, now: Nanos, within: Nanos) -> bool {
         self.log_id != 0 && now < self.log_heard + within
     }
 
     #[inline]
-    pub fn ballot(&self) -> Option<Ballot> {
+    pub(super) fn ballot(&self) -> Option<Ballot> {
         self.ballot
     }
 
     /// Whether the leader has received this entry.
     #[inline]
-    pub fn has(&self, number: u64) -> bool {
+    pub(super) fn has(&self, number: u64) -> bool {
         self.ack.has(number)
     }
 
     /// The leader has received every entry below.
     #[inline]
-    pub fn received_until(&self) -> u64 {
+    pub(super) fn received_until(&self) -> u64 {
         self.ack.received_until.get()
     }
 
     /// One past the last entry that the leader has received.
     #[inline]
-    pub fn top(&self) -> u64 {
+    pub(super) fn top(&self) -> u64 {
         self.ack.top()
     }
 
     /// The leader has heard the packets below this sequence number, or they are lost.
     #[inline]
-    pub fn heard_until(&self) -> u64 {
+    pub(super) fn heard_until(&self) -> u64 {
         self.ack.heard_until()
     }
 
     /// The credit in the leader's last record.
-    pub fn granted(&self) -> u32 {
+    pub(super) fn granted(&self) -> u32 {
         self.ack.credit.get()
     }
 
     /// When any proposer was heard last, with the acceptors that it hears.
-    pub fn heard(&self) -> Option<(Nanos, AcceptorsHeard)> {
+    pub(super) fn heard(&self) -> Option<(Nanos, AcceptorsHeard)> {
         self.heard
     }
 
     /// What the entries in flight may cost, if a full packet has this length.
     #[inline]
-    pub fn credit(&self, packet: usize) -> u64 {
+    pub(super) fn credit(&self, packet: usize) -> u64 {
         self.ballot.map_or_else(|| FIRST_CREDIT * cost(packet), |_| self.ack.credit.get().into())
     }
 
     /// Whether the leader has taken all credit away.
     #[inline]
-    pub fn refuses_entries(&self) -> bool {
+    pub(super) fn refuses_entries(&self) -> bool {
         self.ack.credit == 0 && self.ballot.is_some()
     }
 
     /// Whether the leader holds clients back until a replica saves, and has decided nothing since.
     #[inline]
-    pub fn awaits_save(&self, decided_until: u64) -> bool {
+    pub(super) fn awaits_save(&self, decided_until: u64) -> bool {
         self.held_at == Some(decided_until)
     }
 
@@ -133,7 +133,7 @@ impl LeaderView {
     /// in another log is heard, and none in its own for `suspect`, because the rest of its values cannot follow
     /// those in the former log.
     #[inline]
-    pub fn admit(
+    pub(super) fn admit(
         &mut self,
         now: Nanos,
         (packet, ack): (&Packet<'_>, &Ack),
@@ -160,7 +160,7 @@ impl LeaderView {
     }
 
     /// Follows a new leader, which knows only the decided entries.
-    pub fn follow(&mut self, leader: ProcessId, ballot: Ballot, decided_until: u64, setup: &Setup) {
+    pub(super) fn follow(&mut self, leader: ProcessId, ballot: Ballot, decided_until: u64, setup: &Setup) {
         self.former_ballot = self.former_ballot.max(self.ballot);
         self.ballot = Some(ballot);
         self.ack = AckRecord::new_zeroed();
@@ -170,13 +170,13 @@ impl LeaderView {
     }
 
     /// Follows no leader and no log any more.
-    pub fn forget(&mut self) {
+    pub(super) fn forget(&mut self) {
         (self.ballot, self.log_id) = (None, 0);
     }
 
     /// Notes a packet with a record for this session, and returns whether a later one has overtaken it.
     #[inline]
-    pub fn is_overtaken(&mut self, packet: &Packet<'_>) -> bool {
+    pub(super) fn is_overtaken(&mut self, packet: &Packet<'_>) -> bool {
         let sequence = (packet.sender.incarnation, packet.header.sequence());
         let is_overtaken = sequence < self.ack_sequence;
         if !is_overtaken {
@@ -187,7 +187,7 @@ impl LeaderView {
 
     /// Believes this record from now on.
     #[inline]
-    pub fn on_record(&mut self, record: &AckRecord) {
+    pub(super) fn on_record(&mut self, record: &AckRecord) {
         self.ack = *record;
     }
 
@@ -198,7 +198,7 @@ impl LeaderView {
     /// one that outranks all former leaders has lost that entry for certain. Any other may just be
     /// deposed.
     #[cold]
-    pub fn on_lag(
+    pub(super) fn on_lag(
         &mut self,
         now: Nanos,
         record: &AckRecord,
@@ -217,7 +217,7 @@ impl LeaderView {
     }
 
     /// The leader tells whether it holds clients back.
-    pub fn on_retention(&mut self, body: &Retention, decided_until: u64, out: &mut Outbox) {
+    pub(super) fn on_retention(&mut self, body: &Retention, decided_until: u64, out: &mut Outbox) {
         let holds = body.holds_clients == 1;
         if holds != self.held_at.is_some() {
             out.notice(if holds { Notice::AwaitsSave } else { Notice::SaveArrived });

@@ -29,7 +29,7 @@ pub(super) struct Resumption {
 impl Resumption {
     /// The earlier sessions have ended with so many values in the order.
     #[inline]
-    pub fn set_former(&mut self, values: u64) {
+    pub(super) fn set_former(&mut self, values: u64) {
         self.former = values;
     }
 }

@@ -31,7 +31,7 @@ impl Route {
     /// Returns where the next entry goes. A path that `is_policed` never counts as blocked, because the policer
     /// explains its timeouts, and a detour would only add copies.
     #[inline]
-    pub fn choose(&mut self, now: Nanos, is_policed: bool, out: &Outbox) -> To {
+    pub(super) fn choose(&mut self, now: Nanos, is_policed: bool, out: &Outbox) -> To {
         let is_blocked = self.failures >= DIRECT_FAILURES && now < self.detour_ends && !is_policed;
         match self.leader {
             Some(leader) if !self.is_overdue && !is_blocked => To::Peer(leader),
@@ -43,19 +43,19 @@ impl Route {
     }
 
     /// Another proposer leads, and its path has not failed yet.
-    pub fn on_new_leader(&mut self) {
+    pub(super) fn on_new_leader(&mut self) {
         self.failures = 0;
     }
 
     /// The leader has spoken from this address.
     #[inline]
-    pub fn on_leader_heard(&mut self, from: SocketAddr) {
+    pub(super) fn on_leader_heard(&mut self, from: SocketAddr) {
         (self.leader, self.is_overdue) = (Some(from), false);
     }
 
     /// The leader has heard the packet before `heard_until`. If that was a direct one, the path is open.
     #[inline]
-    pub fn on_ack(&mut self, heard_until: u64) {
+    pub(super) fn on_ack(&mut self, heard_until: u64) {
         if heard_until > self.detoured_until {
             self.failures = 0;
         }
@@ -63,7 +63,7 @@ impl Route {
 
     /// A timeout has passed, so entries take the detour until a leader is heard. Returns whether one was heard
     /// since the timeout before.
-    pub fn on_timeout(&mut self) -> bool {
+    pub(super) fn on_timeout(&mut self) -> bool {
         !core::mem::replace(&mut self.is_overdue, true)
     }
 
@@ -72,7 +72,7 @@ impl Route {
     ///
     /// A lone entry gets no ack before its decision, so a slow disk looks like a blocked path. The answer to that
     /// last direct packet tells them apart.
-    pub fn on_probes(&mut self, now: Nanos, has_failed: bool) -> Option<To> {
+    pub(super) fn on_probes(&mut self, now: Nanos, has_failed: bool) -> Option<To> {
         let leader = self.leader()?;
         self.failures += u32::from(has_failed);
         (self.failures >= DIRECT_FAILURES).then(|| {
@@ -82,17 +82,17 @@ impl Route {
     }
 
     /// The direct path, if a leader was ever heard.
-    pub fn leader(&self) -> Option<To> {
+    pub(super) fn leader(&self) -> Option<To> {
         self.leader.map(To::Peer)
     }
 
     /// Whether no leader has answered since the last timeout.
-    pub fn is_overdue(&self) -> bool {
+    pub(super) fn is_overdue(&self) -> bool {
         self.is_overdue
     }
 
     /// Whether the direct path was blocked lately. This outlasts the detour, because an idle client tests no path.
-    pub fn was_blocked(&self, now: Nanos) -> bool {
+    pub(super) fn was_blocked(&self, now: Nanos) -> bool {
         self.failures >= DIRECT_FAILURES && now < self.detour_ends + DETOUR_TIME
     }
 }

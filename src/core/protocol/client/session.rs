@@ -45,27 +45,27 @@ pub(super) enum RecordMeaning {
 
 impl OwnSession {
     /// Creates a session, which keeps this number unless the latest session has a larger one.
-    pub fn new(number: u64) -> OwnSession {
+    pub(super) fn new(number: u64) -> OwnSession {
         OwnSession { number, stage: SessionStage::Asking { first_answer: None } }
     }
 
     #[inline]
-    pub fn number(&self) -> u64 {
+    pub(super) fn number(&self) -> u64 {
         self.number
     }
 
     #[inline]
-    pub fn is_open(&self) -> bool {
+    pub(super) fn is_open(&self) -> bool {
         matches!(self.stage, SessionStage::Open)
     }
 
     /// Asks all proposers for the latest session of the id.
-    pub fn ask(&self, out: &mut Outbox) {
+    pub(super) fn ask(&self, out: &mut Outbox) {
         out.send(To::Group(Role::Proposer), &Submit::new(self.number, 0), &[]);
     }
 
     /// Notes an answer to the question for the latest session. Returns when the first answer came.
-    pub fn note_answer(&mut self, now: Nanos) -> Nanos {
+    pub(super) fn note_answer(&mut self, now: Nanos) -> Nanos {
         match &mut self.stage {
             SessionStage::Asking { first_answer } => *first_answer.get_or_insert(now),
             SessionStage::Open => now,
@@ -73,12 +73,12 @@ impl OwnSession {
     }
 
     /// Whether the client still asks although an answer has come.
-    pub fn has_ignored_answer(&self) -> bool {
+    pub(super) fn has_ignored_answer(&self) -> bool {
         matches!(self.stage, SessionStage::Asking { first_answer: Some(_) })
     }
 
     /// Takes the final number, which is not below the `latest` one. Returns false if there is none left.
-    pub fn open(&mut self, latest: u64) -> bool {
+    pub(super) fn open(&mut self, latest: u64) -> bool {
         self.stage = SessionStage::Open;
         if latest > self.number {
             let Some(number) = above(latest, self.number) else { return false };
@@ -88,7 +88,7 @@ impl OwnSession {
     }
 
     #[inline]
-    pub fn interpret(&self, record: &AckRecord) -> RecordMeaning {
+    pub(super) fn interpret(&self, record: &AckRecord) -> RecordMeaning {
         let session = record.incarnation.get();
         match record.status() {
             Some(SessionStatus::Open) if session == self.number => RecordMeaning::Progress,

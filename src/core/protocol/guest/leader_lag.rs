@@ -11,7 +11,7 @@ use crate::protocol::Nanos;
 const GAP_MIN: Nanos = 1_000 * MS;
 
 #[derive(Default)]
-pub struct LeaderLag(Option<Stretch>);
+pub(crate) struct LeaderLag(Option<Stretch>);
 
 #[derive(Clone, Copy)]
 struct Stretch {
@@ -28,7 +28,7 @@ impl LeaderLag {
     ///
     /// The time counts anew after progress, and after a silence, which may be a pause of this
     /// process.
-    pub fn note(&mut self, now: Nanos, reached: u64, suspect: Nanos) -> Option<Nanos> {
+    pub(crate) fn note(&mut self, now: Nanos, reached: u64, suspect: Nanos) -> Option<Nanos> {
         let gap = suspect.max(GAP_MIN);
         self.0.take_if(|stretch| stretch.reached != reached || now > stretch.last + gap);
         let stretch = self.0.get_or_insert(Stretch { reached, last: now, outlasts_at: now + 2 * gap });
@@ -38,18 +38,18 @@ impl LeaderLag {
 
     /// A leader is not behind.
     #[inline]
-    pub fn end(&mut self) {
+    pub(crate) fn end(&mut self) {
         self.0 = None;
     }
 
     /// Whether the leader that was heard last is behind.
     #[inline]
-    pub fn has_begun(&self) -> bool {
+    pub(crate) fn has_begun(&self) -> bool {
         self.0.is_some()
     }
 
     /// Whether the lag has lasted too long.
-    pub fn has_lasted(&self) -> bool {
+    pub(crate) fn has_lasted(&self) -> bool {
         self.0.is_some_and(|stretch| stretch.last >= stretch.outlasts_at)
     }
 }

@@ -30,7 +30,7 @@ struct FormerHeartbeat {
 }
 
 impl FormerEpoch {
-    pub fn hears_acceptor(&mut self, now: Nanos, acceptor: u16, body: &JoinAnswer, voters: usize) {
+    pub(super) fn hears_acceptor(&mut self, now: Nanos, acceptor: u16, body: &JoinAnswer, voters: usize) {
         self.heartbeats.retain(|said| said.acceptor != acceptor);
         if self.heartbeats.is_full() {
             self.heartbeats.remove(0);
@@ -39,19 +39,25 @@ impl FormerEpoch {
         let _ = self.heartbeats.push(FormerHeartbeat { acceptor, heard: now, promised, top, voters }); // there is room
     }
 
-    pub fn hears_members(&mut self, list: &[u8]) {
+    pub(super) fn hears_members(&mut self, list: &[u8]) {
         if self.doubt.has_begun() && MemberList::parse(list).is_some_and(|list| list.ends.is_some()) {
             self.end_doubt();
         }
     }
 
-    pub fn end_doubt(&mut self) {
+    pub(super) fn end_doubt(&mut self) {
         self.doubt.end();
     }
 
     /// Takes the watermark of a leader in an earlier epoch, which has outlasted any deposed one `since` this
     /// time. Returns whether its log has lost the change of members.
-    pub fn is_set_back(&mut self, now: Nanos, watermark: &Watermark, since: Nanos, suspect: Nanos) -> bool {
+    pub(super) fn is_set_back(
+        &mut self,
+        now: Nanos,
+        watermark: &Watermark,
+        since: Nanos,
+        suspect: Nanos,
+    ) -> bool {
         let follows =
             |said: &&FormerHeartbeat| said.heard >= since && said.promised == watermark.ballot.get();
         let count = self.heartbeats.iter().filter(follows).count();

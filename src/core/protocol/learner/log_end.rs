@@ -39,7 +39,7 @@ struct AcceptorHeartbeat {
 }
 
 impl LogEnd {
-    pub fn new(setup: &Setup) -> LogEnd {
+    pub(super) fn new(setup: &Setup) -> LogEnd {
         let acceptors = Acceptors::new(&setup.acceptors);
         LogEnd {
             told: None,
@@ -55,26 +55,26 @@ impl LogEnd {
     }
 
     /// Where the log ended when the learner asked, once a leader has answered.
-    pub fn told(&self) -> Option<u64> {
+    pub(super) fn told(&self) -> Option<u64> {
         self.told.map(|(_, end)| end)
     }
 
-    pub fn voters(&self) -> &Acceptors {
+    pub(super) fn voters(&self) -> &Acceptors {
         &self.acceptors
     }
 
     /// Another epoch begins.
-    pub fn change_set(&mut self, voters: Acceptors) {
+    pub(super) fn change_set(&mut self, voters: Acceptors) {
         (self.lives, self.acceptors, self.heartbeats) = (Lives::new(&voters), voters, [None; ACCEPTORS_MAX]);
     }
 
-    pub fn ask_again(&mut self, delivered_until: u64) {
+    pub(super) fn ask_again(&mut self, delivered_until: u64) {
         (self.told, self.asked_with) = (None, delivered_until);
     }
 
     /// Takes an acceptor's heartbeat. Returns an instance from which on nothing was chosen when the
     /// learner started. A leader may be deposed without knowing it, but a majority cannot be wrong.
-    pub fn hears_acceptor(
+    pub(super) fn hears_acceptor(
         &mut self,
         now: Nanos,
         (sender, sequence): (ProcessId, u64),

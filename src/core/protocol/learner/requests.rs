@@ -28,7 +28,7 @@ pub(super) struct Requests {
 }
 
 impl Requests {
-    pub fn new(id: u16) -> Requests {
+    pub(super) fn new(id: u16) -> Requests {
         Requests {
             id,
             saved: None,
@@ -41,29 +41,29 @@ impl Requests {
     }
 
     /// What is left after a migration.
-    pub fn in_successor(&self, id: u16) -> Requests {
+    pub(super) fn in_successor(&self, id: u16) -> Requests {
         Requests { saved: self.saved, service: self.service, ..Requests::new(id) }
     }
 
     /// The cluster wants replicas to save up to this instance.
-    pub fn hears(&mut self, log_id: u32, wanted: u64) {
+    pub(super) fn hears(&mut self, log_id: u32, wanted: u64) {
         let before = if self.wanted.0 == log_id { self.wanted.1 } else { 0 };
         self.wanted = (log_id, before.max(wanted));
     }
 
     /// The first instance of this log that the replica needs after a restart.
-    pub fn saved_until(&self, log_id: u32) -> Option<u64> {
+    pub(super) fn saved_until(&self, log_id: u32) -> Option<u64> {
         self.saved.map(|saved| if saved.log_id == log_id { saved.instance } else { 0 })
     }
 
     /// The instance up to which the replica should save, if it has saved less.
-    pub fn wanted(&self, log_id: u32) -> Option<u64> {
+    pub(super) fn wanted(&self, log_id: u32) -> Option<u64> {
         let (wanted_of, wanted) = self.wanted;
         (wanted_of == log_id && self.saved_until(log_id)? < wanted).then_some(wanted)
     }
 
     /// The entry that would record the saved position, unless the log has it or cannot take it.
-    pub fn unrecorded(&self, log: &LearnedLog) -> Option<Control> {
+    pub(super) fn unrecorded(&self, log: &LearnedLog) -> Option<Control> {
         let report = Control::saved(self.service, self.id, self.saved_until(log.log_id())?);
         // The state of a node that has left is lost to the cluster, so acceptors must not trim up to it.
         let has_left =
@@ -73,7 +73,7 @@ impl Requests {
 
     /// Sends the request that is due, and arms `timer` for the next one. `needs_live_level`: a replica has
     /// read the log to its end, and submits nothing below that level.
-    pub fn turn(
+    pub(super) fn turn(
         &mut self,
         now: Nanos,
         timer: usize,

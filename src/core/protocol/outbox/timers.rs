@@ -36,7 +36,7 @@ pub(crate) use declare_timers;
 
 /// The timers of this role on its node's wheel.
 #[inline]
-pub const fn timers_of(role: Role) -> TimerSet {
+pub(crate) const fn timers_of(role: Role) -> TimerSet {
     ((1 << TIMERS) - 1) << first_timer(role)
 }
 
@@ -48,7 +48,7 @@ const fn first_timer(role: Role) -> usize {
 
 /// The requests that the wheel has not seen yet. The last request for a timer counts.
 #[derive(Default)]
-pub struct TimerRequests {
+pub(super) struct TimerRequests {
     armed: heapless::LinearMap<usize, Nanos, TIMERS>,
     /// The wheel cancels these timers after it has armed the others.
     cancelled: TimerSet,

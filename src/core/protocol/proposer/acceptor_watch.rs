@@ -37,7 +37,7 @@ pub(super) struct AcceptorWatch {
 }
 
 impl AcceptorWatch {
-    pub fn new(set: Acceptors, suspect: Nanos) -> AcceptorWatch {
+    pub(super) fn new(set: Acceptors, suspect: Nanos) -> AcceptorWatch {
         AcceptorWatch {
             set,
             suspect,
@@ -51,7 +51,7 @@ impl AcceptorWatch {
 
     /// An acceptor was heard. If it has heard more of the leader of its ballot than before, returns
     /// that ballot and the time of the acceptor's previous report.
-    pub fn hears(&mut self, acceptor: usize, mut said: HeardAcceptor) -> Option<(Ballot, Nanos)> {
+    pub(super) fn hears(&mut self, acceptor: usize, mut said: HeardAcceptor) -> Option<(Ballot, Nanos)> {
         let mut leader = None;
         if let Some(before) = self.heard[acceptor] {
             let more = said.leader_heard_until > before.leader_heard_until;
@@ -65,7 +65,7 @@ impl AcceptorWatch {
     }
 
     /// Another epoch begins. Those that stay have been heard.
-    pub fn change_set(&mut self, set: Acceptors) {
+    pub(super) fn change_set(&mut self, set: Acceptors) {
         let mut next = AcceptorWatch { asked: self.asked, ..AcceptorWatch::new(set, self.suspect) };
         for ((heard, slow), id) in next.heard.iter_mut().zip(&mut next.slow).zip(next.set.ids()) {
             (*heard, *slow) = self.set.index(*id).map_or((None, None), |at| (self.heard[at], self.slow[at]));
@@ -74,37 +74,37 @@ impl AcceptorWatch {
     }
 
     /// An acceptor without memory says that it is there.
-    pub fn hears_blank(&mut self, now: Nanos, id: u16) {
+    pub(super) fn hears_blank(&mut self, now: Nanos, id: u16) {
         if let Some(acceptor) = self.set.index(id) {
             self.blank[acceptor] = Some(now);
         }
     }
 
     /// An acceptor says that it waits for a slow disk.
-    pub fn hears_slow(&mut self, now: Nanos, id: u16) {
+    pub(super) fn hears_slow(&mut self, now: Nanos, id: u16) {
         if let Some(acceptor) = self.set.index(id) {
             self.slow[acceptor] = Some(now);
         }
     }
 
     /// Bit i: the i-th acceptor has said so lately.
-    pub fn slow_lately(&self, now: Nanos) -> u16 {
+    pub(super) fn slow_lately(&self, now: Nanos) -> u16 {
         mask(self.slow[..self.set.len()].iter().map(|at| is_within(*at, now, self.suspect / 2)))
     }
 
     /// Whether a majority votes without waiting for slow disks.
-    pub fn has_quick_majority(&self, now: Nanos) -> bool {
+    pub(super) fn has_quick_majority(&self, now: Nanos) -> bool {
         let votes = |said: &Option<HeardAcceptor>| is_within(said.map(|said| said.at), now, self.suspect / 2);
         let quick = mask(self.heard[..self.set.len()].iter().map(votes)) & !self.slow_lately(now);
         quick.count_ones() as usize >= self.set.majority()
     }
 
-    pub fn get(&self, acceptor: usize) -> Option<HeardAcceptor> {
+    pub(super) fn get(&self, acceptor: usize) -> Option<HeardAcceptor> {
         self.heard[acceptor]
     }
 
     /// Bit i: the i-th acceptor was heard lately.
-    pub fn heard_lately(&self, now: Nanos) -> u16 {
+    pub(super) fn heard_lately(&self, now: Nanos) -> u16 {
         let lately = |acceptor: &Option<HeardAcceptor>| {
             acceptor.is_some_and(|said| now.saturating_sub(said.at) < self.suspect)
         };
@@ -112,7 +112,7 @@ impl AcceptorWatch {
     }
 
     /// Bit i: the i-th acceptor was heard lately, but it has no memory yet and cannot vote.
-    pub fn blank_lately(&self, now: Nanos) -> u16 {
+    pub(super) fn blank_lately(&self, now: Nanos) -> u16 {
         let lately = |at: &Option<Nanos>| at.is_some_and(|at| now.saturating_sub(at) < self.suspect);
         mask(self.blank[..self.set.len()].iter().map(lately))
             & !self.heard_lately(now)
@@ -120,13 +120,13 @@ impl AcceptorWatch {
     }
 
     /// How many acceptors were heard within this time, if only to say that their disks are slow.
-    pub fn count_within(&self, now: Nanos, time: Nanos) -> usize {
+    pub(super) fn count_within(&self, now: Nanos, time: Nanos) -> usize {
         let last = self.heard.iter().zip(self.slow).map(|(said, slow)| said.map(|said| said.at).max(slow));
         last.filter(|at| is_within(*at, now, time)).count()
     }
 
     /// Asks all acceptors for a sign of life, which also proves that they hear this proposer.
-    pub fn ask(&mut self, now: Nanos, out: &mut Outbox) {
+    pub(super) fn ask(&mut self, now: Nanos, out: &mut Outbox) {
         self.asked = now;
         out.send_flagged(To::Group(Role::Acceptor), flags::ASK, &Hello::greeting(out.host().level), &[]);
     }
@@ -134,7 +134,7 @@ impl AcceptorWatch {
     /// An acceptor speaks from a life that is over, as far as this proposer knows. The proposer
     /// tells it which life is the latest. Perhaps nobody else can: the process that told the
     /// proposer may have lost its memory since.
-    pub fn tell_over(
+    pub(super) fn tell_over(
         &mut self,
         now: Nanos,
         acceptor: usize,

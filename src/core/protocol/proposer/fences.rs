@@ -20,7 +20,7 @@ pub(super) struct FenceBackoff([(u64, Nanos); ACCEPTORS_MAX]);
 
 impl FenceBackoff {
     /// Counts a fence that has ended this proposer's ballot, and returns the time to wait.
-    pub fn wait_after(&mut self, fence: Ballot, acceptors: &Acceptors, waits: Range<Nanos>) -> Nanos {
+    pub(super) fn wait_after(&mut self, fence: Ballot, acceptors: &Acceptors, waits: Range<Nanos>) -> Nanos {
         // The first ballot of an epoch is a fence, too, but no acceptor has asked for it.
         let asker = acceptors.index(fence.proposer()).filter(|_| fence != Ballot::floor(fence.epoch()));
         let Some((life, wait)) = asker.map(|at| &mut self.0[at]) else { return 0 };

@@ -63,7 +63,7 @@ pub(in crate::protocol) struct Sender {
 }
 
 impl Sender {
-    pub fn new(settings: SenderSettings) -> Sender {
+    pub(crate) fn new(settings: SenderSettings) -> Sender {
         let path = Controller::new(settings.packet, FIRST_WINDOW, settings.timed_packets);
         Sender {
             path: if settings.is_one_of_many { path.one_of_many() } else { path },
@@ -77,20 +77,20 @@ impl Sender {
 
     /// When an item was sent, and how often.
     #[inline]
-    pub fn sending(&self, item: u64) -> Sending {
+    pub(crate) fn sending(&self, item: u64) -> Sending {
         self.sendings.get(item)
     }
 
     /// Whether a packet may leave now. If not, a confirmation or the pace timer brings the next chance.
     #[inline]
-    pub fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
+    pub(crate) fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
         self.path.is_clear(now, self.settings.pace_timer, out)
     }
 
     /// An item leaves in the packet of this sequence number. It has a `length` if it counts as in flight on a
     /// link. Returns whether it has left before.
     #[inline]
-    pub fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
+    pub(crate) fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
         let is_repeat = self.sendings.mark(item, now, sequence);
         if let Some(length) = length {
             self.path.sent(now, sequence, length, is_repeat);
@@ -100,7 +100,7 @@ impl Sender {
 
     /// Like [`Sender::on_sent`], for an item that the role asks for. A repeat may only mean that the request was
     /// lost, so it counts against the path only if the answer `was_lost`.
-    pub fn on_requested(
+    pub(crate) fn on_requested(
         &mut self,
         now: Nanos,
         item: u64,
@@ -113,23 +113,23 @@ impl Sender {
     }
 
     /// Whether a packet that nobody confirms may leave: see [`Controller::try_send_extra`].
-    pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
+    pub(crate) fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
         self.path.try_send_extra(now, length, may_borrow)
     }
 
     /// From now on the sender's link carries each new packet this often.
     #[inline]
-    pub fn set_copies(&mut self, copies: usize) {
+    pub(crate) fn set_copies(&mut self, copies: usize) {
         self.path.set_copies(copies);
     }
 
     /// Packets take an unknown path from now on, and begin with a `window` of so many bytes.
-    pub fn change_path(&mut self, window: usize) {
+    pub(crate) fn change_path(&mut self, window: usize) {
         self.path.restart(window);
     }
 
     /// The items from this one on count as never sent, and nothing waits for them.
-    pub fn rewind(&mut self, first: u64) {
+    pub(crate) fn rewind(&mut self, first: u64) {
         self.sendings.forget_from(first);
         self.reset_timer();
     }

@@ -46,7 +46,7 @@ struct Reading<R> {
 impl Verdict {
     /// Whether a service seems to have a state only under its former name. A state machine that is not
     /// typed takes a name without a tick. Its release can start from that state, but `--state NAME=DIR` cannot.
-    pub fn has_former_name(&self) -> bool {
+    pub(super) fn has_former_name(&self) -> bool {
         let has_state = |name: ServiceName| self.selection.states.iter().any(|(state, _)| state.name == name);
         has_state(ServiceName::NONE)
             && !self.services.contains(&ServiceName::NONE)
@@ -55,17 +55,17 @@ impl Verdict {
 }
 
 impl<R: Read> Audit<R> {
-    pub fn new() -> Audit<R> {
+    pub(super) fn new() -> Audit<R> {
         Audit { reading: None, verdict: None, is_settled: false }
     }
 
     /// Whether the verdict would have to be found anew without this file.
-    pub fn rests_on(&self, file: ArchiveFile) -> bool {
+    pub(super) fn rests_on(&self, file: ArchiveFile) -> bool {
         self.reading.as_ref().is_none_or(|reading| file.until >= reading.from)
     }
 
     /// Reads about `budget` bytes. With `log_only` the services do not count.
-    pub fn advance<S: ArchiveSource<Reader = R>>(
+    pub(super) fn advance<S: ArchiveSource<Reader = R>>(
         &mut self,
         archive: &mut Archive<S>,
         log_only: bool,

@@ -78,7 +78,7 @@ struct StateNeeds {
 }
 
 impl<F, R> Full<F, R> {
-    pub fn is_copying(&self) -> bool {
+    pub(super) fn is_copying(&self) -> bool {
         self.backlog.is_some()
     }
 }

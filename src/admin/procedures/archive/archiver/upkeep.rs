@@ -41,7 +41,7 @@ pub(super) struct Upkeep<R> {
 }
 
 impl<R: io::Read> Upkeep<R> {
-    pub fn new() -> Upkeep<R> {
+    pub(super) fn new() -> Upkeep<R> {
         Upkeep {
             is_confirmed: false,
             has_news: true,
@@ -56,7 +56,7 @@ impl<R: io::Read> Upkeep<R> {
         }
     }
 
-    pub fn is_deleting(&self) -> bool {
+    pub(super) fn is_deleting(&self) -> bool {
         self.deletion.is_some()
     }
 }

@@ -81,7 +81,7 @@ impl Eligibility {
 
     /// Takes a turn on probation. Returns whether that goes on.
     #[cold]
-    pub fn serve_probation(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
+    pub(crate) fn serve_probation(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
         let (voters, suspect) = (state.membership().voters(), self.setup.suspect);
         // No leader is among the contacts yet.
         let hears_majority =

@@ -32,7 +32,7 @@ pub(super) struct RestoreWatch {
 
 impl RestoreWatch {
     /// Returns a watch if this memory was restored, and has accepted no value since.
-    pub fn of(memory: &Memory) -> Option<RestoreWatch> {
+    pub(super) fn of(memory: &Memory) -> Option<RestoreWatch> {
         let top = memory.store.top();
         let mut latest = (top.saturating_sub(SCAN)..top).rev().filter_map(|instance| memory.held(instance));
         let telling = latest.find(|(ballot, batch)| *ballot == RESTORED || has_values(batch));

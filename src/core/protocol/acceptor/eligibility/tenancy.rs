@@ -61,12 +61,12 @@ struct Displacement {
 
 impl Eligibility {
     /// The configuration lists other nodes than the founders.
-    pub fn note_named_founders(&mut self) {
+    pub(crate) fn note_named_founders(&mut self) {
         self.seat.names_founders = true;
     }
 
     #[inline]
-    pub fn tenancy(&self, state: &AcceptorState, is_durable: bool) -> Tenancy {
+    pub(crate) fn tenancy(&self, state: &AcceptorState, is_durable: bool) -> Tenancy {
         let membership = state.membership();
         let (log_id, has_list) = (membership.bound_log(), membership.list().is_some());
         Tenancy {
@@ -78,7 +78,7 @@ impl Eligibility {
     }
 
     /// Tells the holds and the identity check what the list and the memory say by now.
-    pub fn update_identity(&mut self, state: &AcceptorState) {
+    pub(crate) fn update_identity(&mut self, state: &AcceptorState) {
         let membership = state.membership();
         self.seat.displacement.take_if(|displacement| displacement.listing != membership.listing());
         self.identity.is_outsider = membership.is_successor() || self.seat.displacement.is_some();
@@ -89,7 +89,7 @@ impl Eligibility {
     }
 
     /// The newest list, which this packet carries, has no place for this host.
-    pub fn lacks_seat(
+    pub(crate) fn lacks_seat(
         &mut self,
         now: Nanos,
         claim: SeatClaim,
@@ -127,7 +127,7 @@ impl Eligibility {
     /// Nobody sends an outsider anything unasked. The answers also tell a successor how far the log has come.
     /// Returns whether a successor must send its report now, with which it polls.
     #[inline]
-    pub fn poll_members(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
+    pub(crate) fn poll_members(&mut self, now: Nanos, state: &AcceptorState, out: &mut Outbox) -> bool {
         if !self.holds.has(Hold::Outsider) && !self.holds.has(Hold::Unlisted) {
             return false;
         }
@@ -160,7 +160,7 @@ impl Eligibility {
     }
 
     /// Tells watchers and the leader where its configuration and the list differ.
-    pub fn report_seat(&self, state: &AcceptorState, out: &mut Outbox) {
+    pub(crate) fn report_seat(&self, state: &AcceptorState, out: &mut Outbox) {
         let Some(list) = state.membership().list() else {
             return;
         };

@@ -7,7 +7,7 @@ use crate::journal::{Frame, Journal, Owner};
 const OWNER: Owner = Owner { cluster: 5, acceptor: 1 };
 
 /// An acceptor whose journal lies on a disk in memory.
-pub struct Durable {
+pub(super) struct Durable {
     pub bench: Bench,
     pub journal: Journal<MemoryDisk>,
 }
@@ -23,7 +23,7 @@ impl Durable {
     }
 
     /// A member that holds `cache` bytes in memory.
-    pub fn caching(cache: usize) -> Durable {
+    pub(super) fn caching(cache: usize) -> Durable {
         Durable::with(MemoryDisk::new(64 << 10), &standing(), cache)
     }
 
@@ -39,7 +39,7 @@ impl Durable {
     }
 
     /// The process ends, and another one takes its place.
-    pub fn restarted(self) -> Durable {
+    pub(super) fn restarted(self) -> Durable {
         let mut memory = Memory::default();
         let (journal, _) =
             Journal::open(self.journal.into_medium(), OWNER, 78, &mut memory).expect("it is ours");
@@ -49,7 +49,7 @@ impl Durable {
     }
 
     /// Ends a turn as the reactor does. Returns the packets that the role sends.
-    pub fn turn(&mut self) -> Vec<String> {
+    pub(super) fn turn(&mut self) -> Vec<String> {
         self.bench.role.journal_space(self.journal.room(), self.journal.volume());
         self.bench.role.turn(self.bench.now, &mut self.bench.out);
         self.write();

@@ -25,7 +25,7 @@ pub(super) struct Hashers {
 
 impl Hashers {
     /// Returns the hashers as they were before the first undecided entry was closed.
-    pub fn rewound(mut self: Box<Self>) -> Box<Hashers> {
+    pub(super) fn rewound(mut self: Box<Self>) -> Box<Hashers> {
         self.closed = self.decided.clone();
         self
     }

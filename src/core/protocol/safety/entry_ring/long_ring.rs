@@ -19,12 +19,12 @@ pub(super) struct LongRing {
 
 impl LongRing {
     #[inline]
-    pub fn count_closed(&mut self, entry: EntrySlot) {
+    pub(super) fn count_closed(&mut self, entry: EntrySlot) {
         self.closed += usize::from(entry.is_long);
     }
 
     #[inline]
-    pub fn count_decided(&mut self, entry: EntrySlot) {
+    pub(super) fn count_decided(&mut self, entry: EntrySlot) {
         self.decided += usize::from(entry.is_long);
     }
 }

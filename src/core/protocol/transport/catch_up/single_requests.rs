@@ -87,7 +87,7 @@ struct Waiting {
 }
 
 impl SingleRequests {
-    pub fn new(seed: u64) -> SingleRequests {
+    pub(super) fn new(seed: u64) -> SingleRequests {
         SingleRequests {
             random: Random::new(seed),
             request_size: RequestSize::default(),
@@ -105,7 +105,7 @@ impl SingleRequests {
 
     /// Ends a turn, in which the process lacks decided instances from `frontier` to `known`. Returns the
     /// end of the request that is due.
-    pub fn step(
+    pub(super) fn step(
         &mut self,
         now: Nanos,
         frontier: u64,
@@ -139,12 +139,12 @@ impl SingleRequests {
     }
 
     /// When the next step is due.
-    pub fn deadline(&self) -> Option<Nanos> {
+    pub(super) fn deadline(&self) -> Option<Nanos> {
         self.waiting.map(|waiting| waiting.until)
     }
 
     /// The repair of an instance came. It is for another process if it lies more than `near` below the frontier.
-    pub fn note_repair(&mut self, instance: u64, near: u64) {
+    pub(super) fn note_repair(&mut self, instance: u64, near: u64) {
         self.patience.note_repair(instance);
         let ours = |waiting: &Waiting| {
             instance.saturating_add(near) >= waiting.frontier
@@ -157,14 +157,14 @@ impl SingleRequests {
     }
 
     /// Part of a repair came, so the request was not in vain.
-    pub fn note_fragment(&mut self) {
+    pub(super) fn note_fragment(&mut self) {
         if let Some(waiting) = &mut self.waiting {
             waiting.silent = false;
         }
     }
 
     /// Extends the wait by the `time` for which a disk write has held the request back.
-    pub fn note_write(&mut self, time: Nanos) {
+    pub(super) fn note_write(&mut self, time: Nanos) {
         if let Some(waiting) = &mut self.waiting
             && core::mem::take(&mut waiting.may_be_held)
         {
@@ -173,7 +173,7 @@ impl SingleRequests {
     }
 
     /// Another process has asked for these instances. The first request for one of them waits for that answer.
-    pub fn overheard(&mut self, now: Nanos, instances: core::ops::Range<u64>) {
+    pub(super) fn overheard(&mut self, now: Nanos, instances: core::ops::Range<u64>) {
         if let Some(waiting) = &mut self.waiting
             && waiting.asked.is_none()
             && instances.contains(&waiting.frontier)
@@ -184,59 +184,59 @@ impl SingleRequests {
 
     /// Counts a request for the [pace](request_pace), except on loopback and in a crowd. A crowd reacts to cut-off
     /// answers through the [size](request_size) of its requests instead.
-    pub fn count_request(&mut self, now: Nanos, request: &[Range], out: &Outbox) {
+    pub(super) fn count_request(&mut self, now: Nanos, request: &[Range], out: &Outbox) {
         if !out.host().is_loopback && out.guest().is_crowded != Some(true) {
             self.pace.count_request(now, request.iter().map(|range| range.until - range.first).sum());
         }
     }
 
     /// Notes that the link's bandwidth limited a stream at this time, so that the link counts as narrow.
-    pub fn note_narrow(&mut self, at: Nanos) {
+    pub(super) fn note_narrow(&mut self, at: Nanos) {
         self.request_size.note_narrow(at);
     }
 
     /// Gives up the present wait. The next step begins as if the gap were new.
-    pub fn stop_waiting(&mut self) {
+    pub(super) fn stop_waiting(&mut self) {
         self.waiting = None;
     }
 
     /// Forgets what the answers have shown about the path, because the gap is closed or the source has changed.
-    pub fn forget_path(&mut self) {
+    pub(super) fn forget_path(&mut self) {
         self.request_size.end();
     }
 
     /// Whether the last request has brought a repair.
-    pub fn was_served(&self) -> bool {
+    pub(super) fn was_served(&self) -> bool {
         self.highest > 0
     }
 
     /// Whether the last request only probed for a late answer.
-    pub fn is_probing(&self) -> bool {
+    pub(super) fn is_probing(&self) -> bool {
         self.probed.is_some()
     }
 
     /// The end of the instances that may still come.
-    pub fn asked_until(&self) -> u64 {
+    pub(super) fn asked_until(&self) -> u64 {
         self.probed.max(self.waiting.and_then(|waiting| waiting.asked)).unwrap_or(0)
     }
 
     /// How long the network takes for a request and its answer, with its queues.
-    pub fn delay(&self) -> Nanos {
+    pub(super) fn delay(&self) -> Nanos {
         self.delay
     }
 
     /// The shorter time from a request to its answer, among the last two.
-    pub fn least_wait(&self) -> Nanos {
+    pub(super) fn least_wait(&self) -> Nanos {
         self.request_size.least_wait()
     }
 
     /// The time until which the link counts as narrow, which means that its bandwidth limits the answers.
-    pub fn narrow_until(&self) -> Nanos {
+    pub(super) fn narrow_until(&self) -> Nanos {
         self.request_size.narrow_until
     }
 
     /// How much longer than usual progress may take, because the answers to a crowd share one queue.
-    pub fn grace(&self) -> Nanos {
+    pub(super) fn grace(&self) -> Nanos {
         self.request_size.grace
     }
 

@@ -30,7 +30,7 @@ pub(super) struct SourceChoice {
 impl SourceChoice {
     /// Returns the log of the node's acceptor if the gap from `frontier` to `known` should come from there.
     #[inline]
-    pub fn choose(&mut self, now: Nanos, frontier: u64, known: u64, out: &Outbox) -> Option<LocalLog> {
+    pub(super) fn choose(&mut self, now: Nanos, frontier: u64, known: u64, out: &Outbox) -> Option<LocalLog> {
         let lag = known.saturating_sub(frontier);
         let is_useful = |local: &&LocalLog| {
             lag > SHORT

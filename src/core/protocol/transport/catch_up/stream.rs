@@ -59,7 +59,7 @@ pub(super) struct Bounds {
 
 impl Stream {
     /// Begins a stream. Single requests have already asked for the instances below `fresh_from`.
-    pub fn new(now: Nanos, timer: usize, packet: usize, fresh_from: u64) -> Stream {
+    pub(super) fn new(now: Nanos, timer: usize, packet: usize, fresh_from: u64) -> Stream {
         Stream {
             sender: Sender::new(SenderSettings {
                 packet,
@@ -86,16 +86,16 @@ impl Stream {
     }
 
     /// When the stream last got an answer, or began.
-    pub fn served_at(&self) -> Nanos {
+    pub(super) fn served_at(&self) -> Nanos {
         self.served_at
     }
 
-    pub fn note_repair(&mut self, instance: u64) {
+    pub(super) fn note_repair(&mut self, instance: u64) {
         self.repairs.write(instance);
     }
 
     /// Tells the sender about the repairs that have come since the last turn.
-    pub fn confirm(&mut self, now: Nanos) {
+    pub(super) fn confirm(&mut self, now: Nanos) {
         let before = self.heard_until;
         for instance in self.repairs.oldest_ordered() {
             if let Some(until) = self.sender.on_received(now, *instance, before, *instance >= self.fresh_from)
@@ -113,23 +113,23 @@ impl Stream {
 
     /// Whether most answers are lost, as behind a policer. No queue then slows the stream, and other
     /// processes pay for what it asks.
-    pub fn is_wasteful(&self) -> bool {
+    pub(super) fn is_wasteful(&self) -> bool {
         self.waste > WASTE_MAX
     }
 
     /// When the silence shows that no answer is coming, if the network takes this time for one.
-    pub fn deadline(&self, path: Nanos) -> Nanos {
+    pub(super) fn deadline(&self, path: Nanos) -> Nanos {
         let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.network_round_trip() };
         self.served_at + path + wait + self.sender.timeout()
     }
 
     /// The end of the instances that the next request may name.
-    pub fn horizon(&self, frontier: u64) -> u64 {
+    pub(super) fn horizon(&self, frontier: u64) -> u64 {
         (self.asked_until.max(frontier) + CATCH_UP_MAX).min(frontier + STREAM_MAX)
     }
 
     /// Whether a request may leave now. If not, an answer or the timer brings the next chance.
-    pub fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
+    pub(super) fn is_clear(&self, now: Nanos, out: &mut Outbox) -> bool {
         let is_early = now < self.next_at;
         if is_early {
             out.arm(self.timer, self.next_at);
@@ -138,7 +138,13 @@ impl Stream {
     }
 
     /// Chooses those of the `missing` instances that are new or lost, as far as the path has room.
-    pub fn request(&mut self, now: Nanos, missing: &[Range], bounds: Bounds, out: &mut Outbox) -> Missing {
+    pub(super) fn request(
+        &mut self,
+        now: Nanos,
+        missing: &[Range],
+        bounds: Bounds,
+        out: &mut Outbox,
+    ) -> Missing {
         let burst = BURST.max(2 * self.sender.carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
         let end = self.sequence + bounds.instances.min(burst.div_ceil(bounds.packets_each));
         let (mut request, mut cut_at) = (Missing::new(), None);

@@ -5,7 +5,7 @@ use super::sendings::Sending;
 use crate::protocol::{Nanos, Outbox};
 
 /// What one receiver has said about the items.
-pub struct Answer {
+pub(crate) struct Answer {
     /// The receiver has heard the packets below this sequence number, or they are lost.
     pub heard_until: u64,
     /// An item that is later than all that were answered before. An earlier one may have waited for others, so
@@ -18,7 +18,7 @@ pub struct Answer {
 }
 
 /// How many of the items from `first` on have reached a receiver, and how many have not.
-pub struct Arrivals {
+pub(crate) struct Arrivals {
     pub first: u64,
     pub arrived: u64,
     pub lost: u64,
@@ -26,7 +26,7 @@ pub struct Arrivals {
 
 /// Whether an answer is the one that the role has waited for.
 #[derive(Clone, Copy)]
-pub enum Progress {
+pub(crate) enum Progress {
     None,
     /// Other receivers must still answer, and their copies have crossed the same link.
     Partial,
@@ -34,7 +34,7 @@ pub enum Progress {
 }
 
 /// How far the packets have left the path. With several receivers, a majority must have them.
-pub struct Confirmation {
+pub(crate) struct Confirmation {
     /// Every packet below this sequence number has arrived, or is lost.
     pub until: u64,
     /// The receiver has answered without waiting for its disk.
@@ -46,13 +46,13 @@ pub struct Confirmation {
 impl Confirmation {
     /// The confirmation of a path's only receiver.
     #[inline]
-    pub fn until(until: u64) -> Confirmation {
+    pub(crate) fn until(until: u64) -> Confirmation {
         Confirmation { until, is_prompt: false, has_new_pacemaker: false }
     }
 }
 
 /// What has become of an item that a receiver lacks.
-pub enum ItemFate {
+pub(crate) enum ItemFate {
     /// This sending of it is lost.
     Lost(Sending),
     /// Its first sending may still arrive. So may all later items, because they left after it.
@@ -64,7 +64,7 @@ pub enum ItemFate {
 impl Sender {
     /// A receiver has answered. Returns whether that has measured a round trip.
     #[inline(always)]
-    pub fn on_answer(&mut self, now: Nanos, answer: Answer) -> bool {
+    pub(crate) fn on_answer(&mut self, now: Nanos, answer: Answer) -> bool {
         if let Some(sending) = answer.closed_hole.map(|item| self.sending(item))
             && (sending.times == 1 || sending.sequence >= answer.heard_until)
         {
@@ -94,7 +94,13 @@ impl Sender {
     ///
     /// Earlier items have confirmed the packets below `heard_until`. The item `is_fresh` if no request from
     /// before this sender existed can have brought it.
-    pub fn on_received(&mut self, now: Nanos, item: u64, heard_until: u64, is_fresh: bool) -> Option<u64> {
+    pub(crate) fn on_received(
+        &mut self,
+        now: Nanos,
+        item: u64,
+        heard_until: u64,
+        is_fresh: bool,
+    ) -> Option<u64> {
         let sending = self.sending(item);
         // An item that was asked for twice and comes this soon answers the earlier request.
         let is_early = now - sending.at < self.path.distance();
@@ -108,7 +114,7 @@ impl Sender {
 
     /// Packets have left the path, which makes room for others.
     #[inline]
-    pub fn on_confirmation(&mut self, now: Nanos, confirmation: Confirmation) {
+    pub(crate) fn on_confirmation(&mut self, now: Nanos, confirmation: Confirmation) {
         if confirmation.has_new_pacemaker {
             self.path.doubt_distance();
         }
@@ -117,14 +123,14 @@ impl Sender {
 
     /// No item is in flight any more, although some packets may never be confirmed.
     #[inline]
-    pub fn on_drained(&mut self) {
+    pub(crate) fn on_drained(&mut self) {
         self.path.forget_flight();
     }
 
     /// Judges an item that a receiver lacks, which has heard the packet before `heard_until`. If the item may
     /// only be late, the pace timer fires when that has ended.
     #[inline]
-    pub fn judge(&self, now: Nanos, item: u64, heard_until: u64, out: &mut Outbox) -> ItemFate {
+    pub(crate) fn judge(&self, now: Nanos, item: u64, heard_until: u64, out: &mut Outbox) -> ItemFate {
         let sending = self.sending(item);
         if sending.is_overtaken(heard_until) {
             let until = self.path.may_arrive_until(sending.at);
@@ -137,7 +143,7 @@ impl Sender {
     }
 
     /// An item is lost, and the role needs to repeat it.
-    pub fn on_loss(&mut self, now: Nanos, item: u64) {
+    pub(crate) fn on_loss(&mut self, now: Nanos, item: u64) {
         self.path.lost(now, self.sending(item).at);
         // Timeouts alone could mean a slow disk, and a loss alone could be random.
         if self.settings.collapses && self.rto.is_backed_off() {
@@ -146,19 +152,19 @@ impl Sender {
     }
 
     /// Whether an item should have arrived by now.
-    pub fn is_overdue(&self, now: Nanos, item: u64) -> bool {
+    pub(crate) fn is_overdue(&self, now: Nanos, item: u64) -> bool {
         let sending = self.sending(item);
         sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
     }
 
     /// Whether the role must call [`Sender::on_review`] before it sends more.
     #[inline]
-    pub fn is_review_due(&self, now: Nanos) -> bool {
+    pub(crate) fn is_review_due(&self, now: Nanos) -> bool {
         self.path.is_review_due(now)
     }
 
     /// Reports how many bytes are `overdue`, so that the controller can detect a policer.
-    pub fn on_review(&mut self, now: Nanos, overdue: usize) {
+    pub(crate) fn on_review(&mut self, now: Nanos, overdue: usize) {
         self.path.review(now, overdue);
     }
 }

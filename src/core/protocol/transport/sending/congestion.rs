@@ -23,7 +23,7 @@
 
 mod distance;
 mod losses;
-pub mod policer;
+pub(crate) mod policer;
 
 use super::rto::PROBE_PACKETS;
 use crate::limits::{COPIES_FEW, MS};
@@ -38,7 +38,7 @@ const SECOND: Nanos = 1_000 * MS;
 /// The queue that a sender may keep. It outlasts most pauses of a host, and is far shorter than `suspect`.
 const QUEUE: Nanos = 25 * MS;
 /// A shorter delay is noise, and no sign of a queue.
-pub const NOISE: Nanos = 2 * MS;
+pub(crate) const NOISE: Nanos = 2 * MS;
 /// The best of so many samples counts, because a disk or a lost answer delays single ones.
 const SAMPLES: usize = 8;
 /// So many packets may always be in flight. With fewer, only timeouts would reveal a loss.
@@ -89,7 +89,7 @@ struct Ceiling {
 }
 
 /// The congestion controller of one path.
-pub struct Controller {
+pub(crate) struct Controller {
     packet: u64,
     /// What counts as one packet in the floor, and in the growth of the ceiling. Many copies make it shorter.
     unit: u64,
@@ -139,7 +139,7 @@ pub struct Controller {
 
 impl Controller {
     /// Begins with a `window` of so many bytes, and can time so many `packets` in flight.
-    pub fn new(packet: usize, window: usize, packets: usize) -> Controller {
+    pub(crate) fn new(packet: usize, window: usize, packets: usize) -> Controller {
         Controller {
             packet: packet as u64,
             unit: packet as u64,
@@ -173,14 +173,14 @@ impl Controller {
         }
     }
 
-    pub fn one_of_many(self) -> Controller {
+    pub(crate) fn one_of_many(self) -> Controller {
         Controller { is_one_of_many: true, ..self }
     }
 
     /// From now on the sender's link carries each new packet this often. Beyond [`COPIES_FEW`], the
     /// window and the ceiling shrink in proportion.
     #[inline]
-    pub fn set_copies(&mut self, copies: usize) {
+    pub(crate) fn set_copies(&mut self, copies: usize) {
         let unit = match copies {
             ..=COPIES_FEW => self.packet,
             _ => (self.packet * COPIES_FEW as u64).div_ceil(copies as u64),
@@ -201,17 +201,17 @@ impl Controller {
 
     /// The sender must then repeat a packet only to the few who confirm it.
     #[inline]
-    pub fn has_many_copies(&self) -> bool {
+    pub(crate) fn has_many_copies(&self) -> bool {
         self.unit < self.packet
     }
 
     /// The bytes that count as one packet in every bound.
-    pub fn unit(&self) -> u64 {
+    pub(crate) fn unit(&self) -> u64 {
         self.unit
     }
 
     /// Packets take another path from now on. Only a policer is remembered, since it usually guards the sender's own link.
-    pub fn restart(&mut self, window: usize) {
+    pub(crate) fn restart(&mut self, window: usize) {
         self.forget_flight();
         let unconfirmed = core::mem::take(&mut self.unconfirmed);
         *self = Controller {
@@ -223,12 +223,12 @@ impl Controller {
     }
 
     /// Other receivers set the pace from now on. Unless they are as near, a drain measures their distance.
-    pub fn doubt_distance(&mut self) {
+    pub(crate) fn doubt_distance(&mut self) {
         self.distance.expire();
     }
 
     /// A packet that seemed lost has arrived after all.
-    pub fn note_reordering(&mut self, now: Nanos) {
+    pub(crate) fn note_reordering(&mut self, now: Nanos) {
         if self.reordering == 0 || now >= self.reordered_at + self.round_trip {
             (self.reordering, self.reordered_at) = ((2 * self.reordering).clamp(1, REORDERING_STEPS), now);
         }
@@ -237,7 +237,7 @@ impl Controller {
     /// Until when a packet that left at this time may still arrive, although later ones have. On a path
     /// that reorders, it gets up to another round trip (RFC 8985 §6.2).
     #[inline]
-    pub fn may_arrive_until(&self, sent_at: Nanos) -> Nanos {
+    pub(crate) fn may_arrive_until(&self, sent_at: Nanos) -> Nanos {
         if self.reordering == 0 || self.round_trip < 2 * NOISE {
             return 0;
         }
@@ -247,31 +247,31 @@ impl Controller {
 
     /// How many bytes may be in flight.
     #[inline]
-    pub fn limit(&self) -> u64 {
+    pub(crate) fn limit(&self) -> u64 {
         let ceiling = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes);
         self.window.min(ceiling).min(self.drain.unwrap_or(u64::MAX)).max(self.floor())
     }
 
     /// What the path carries, in bytes per second. A sender that has too little to send never lowers it.
-    pub fn rate(&self) -> u64 {
+    pub(crate) fn rate(&self) -> u64 {
         self.rate
     }
 
     /// How many bytes arrive in this time at the present pace. The samples alone would count lost ones too.
-    pub fn carries(&self, time: Nanos) -> u64 {
+    pub(crate) fn carries(&self, time: Nanos) -> u64 {
         (self.recent.rate.min(self.policer.rate().unwrap_or(u64::MAX)).saturating_mul(time) / SECOND)
             .min(self.limit().saturating_mul(time) / self.round_trip.max(1))
     }
 
     /// How long the bytes in flight take to arrive, at the recent rate.
-    pub fn flight_time(&self) -> Nanos {
+    pub(crate) fn flight_time(&self) -> Nanos {
         (self.sent - self.confirmed).saturating_mul(SECOND).checked_div(self.recent.rate).unwrap_or(0)
     }
 
     /// How long an answer takes behind a queue or a policer, and otherwise 0. A shorter timeout would lengthen the
     /// queue, or fire before the paced packets can reveal a loss.
     #[inline]
-    pub fn answer_delay(&self) -> Nanos {
+    pub(crate) fn answer_delay(&self) -> Nanos {
         let revealed = self.policer.time_for(self.floor()).min(ROUND_TRIP_MAX);
         if revealed > 0 || self.has_queue() { self.round_trip() + revealed } else { 0 }
     }
@@ -282,36 +282,36 @@ impl Controller {
     }
 
     #[inline]
-    pub fn round_trip(&self) -> Nanos {
+    pub(crate) fn round_trip(&self) -> Nanos {
         self.round_trip.min(ROUND_TRIP_MAX)
     }
 
     /// The round trip without any queue.
     #[inline]
-    pub fn distance(&self) -> Nanos {
+    pub(crate) fn distance(&self) -> Nanos {
         self.distance.least
     }
 
     /// How many packets to repeat after a timeout, if the longest puts so many bytes on the link.
-    pub fn probes(&self, length: usize) -> usize {
+    pub(crate) fn probes(&self, length: usize) -> usize {
         if self.is_below_floor() || !self.has_room() { 1 } else { packets_for(PROBE_PACKETS, length).max(1) }
     }
 
     #[inline]
-    pub fn is_policed(&self) -> bool {
+    pub(crate) fn is_policed(&self) -> bool {
         self.policer.rate().is_some()
     }
 
     /// Whether the path sets the pace.
     #[inline]
-    pub fn is_limiting(&self) -> bool {
+    pub(crate) fn is_limiting(&self) -> bool {
         4 * self.recent.flight >= 3 * self.limit() || self.is_policed()
     }
 
     /// Whether a packet may leave now. If not, a confirmation or this `timer` brings the next chance. The probes
     /// after a timeout need not ask (RFC 9002 §7.5).
     #[inline]
-    pub fn is_clear(&self, now: Nanos, timer: usize, out: &mut Outbox) -> bool {
+    pub(crate) fn is_clear(&self, now: Nanos, timer: usize, out: &mut Outbox) -> bool {
         let (has_room, is_early) = (self.has_room(), self.paced_until > now + BURST);
         if has_room && is_early {
             out.arm(timer, self.paced_until - BURST / 2);
@@ -321,7 +321,7 @@ impl Controller {
 
     /// A packet leaves. It is new, or repeats an earlier one.
     #[inline]
-    pub fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
+    pub(crate) fn sent(&mut self, now: Nanos, sequence: u64, length: usize, is_repeat: bool) {
         let is_light = is_repeat && self.has_many_copies();
         let whole = length as u64;
         let length = if is_light { whole * self.unit / self.packet } else { whole };
@@ -348,19 +348,19 @@ impl Controller {
 
     /// Whether the sender should call [`Controller::review`] before it sends more.
     #[inline]
-    pub fn is_review_due(&self, now: Nanos) -> bool {
+    pub(crate) fn is_review_due(&self, now: Nanos) -> bool {
         self.policer.is_period_over(now, self.round_trip())
     }
 
     /// So many of the bytes that were sent should have arrived by now, and have not.
-    pub fn review(&mut self, now: Nanos, overdue: usize) {
+    pub(crate) fn review(&mut self, now: Nanos, overdue: usize) {
         self.policer.end_period(now, overdue as u64);
     }
 
     /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in
     /// each round trip. They share the queue with the others, so the limit falls until both fit.
     /// `may_borrow` lets it take from later round trips.
-    pub fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
+    pub(crate) fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
         let paced = self.policer.time_for(length as u64);
         let cost = (length as u64 * self.round_trip() / self.limit()).max(paced);
         let may_leave =
@@ -374,7 +374,7 @@ impl Controller {
 
     /// Every packet below this sequence number has arrived, or is lost.
     /// `is_prompt` says that the receiver has answered without waiting for its disk, as it does otherwise.
-    pub fn confirm(&mut self, now: Nanos, until: u64, is_prompt: bool) {
+    pub(crate) fn confirm(&mut self, now: Nanos, until: u64, is_prompt: bool) {
         let count = self.unconfirmed.partition_point(|packet| packet.sequence < until);
         let Some(newest) = self.unconfirmed.drain(..count).next_back() else { return };
         let bytes = newest.total - core::mem::replace(&mut self.confirmed, newest.total);
@@ -393,7 +393,7 @@ impl Controller {
 
     /// Of some packets that left from `sent_at` on, so many have `arrived`, and so many are `lost`.
     #[inline]
-    pub fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, arrived: u64, lost: u64) {
+    pub(crate) fn count_arrivals(&mut self, now: Nanos, sent_at: Nanos, arrived: u64, lost: u64) {
         self.losses.count(arrived, lost);
         self.policer.count_arrivals(sent_at, arrived, lost);
         if lost > 0 {
@@ -403,13 +403,13 @@ impl Controller {
 
     /// Nothing that was sent matters any more, so no confirmation may ever come.
     #[inline]
-    pub fn forget_flight(&mut self) {
+    pub(crate) fn forget_flight(&mut self) {
         self.unconfirmed.clear();
         self.confirmed = self.sent;
     }
 
     /// So many `bytes` have arrived. The last of them left at `sent_at`, at the end of this `flight`.
-    pub fn measure(&mut self, now: Nanos, sent_at: Nanos, flight: u64, bytes: u64) {
+    pub(crate) fn measure(&mut self, now: Nanos, sent_at: Nanos, flight: u64, bytes: u64) {
         let round_trip = now.saturating_sub(sent_at).max(1);
         let sample = Sample { round_trip, flight, rate: flight.saturating_mul(SECOND) / round_trip };
         self.samples.write(sample);
@@ -431,7 +431,7 @@ impl Controller {
 
     /// A packet that left at this time is lost. That counts once in a round trip, because the packets that are
     /// still in flight were sent too fast as well.
-    pub fn lost(&mut self, now: Nanos, sent_at: Nanos) {
+    pub(crate) fn lost(&mut self, now: Nanos, sent_at: Nanos) {
         if self.ceiling.is_some_and(|ceiling| sent_at < ceiling.lowered_at) {
             return;
         }
@@ -446,7 +446,7 @@ impl Controller {
     }
 
     /// Like [`Controller::lost`], for a caller that has seen the queue itself.
-    pub fn overflowed(&mut self, now: Nanos, sent_at: Nanos) {
+    pub(crate) fn overflowed(&mut self, now: Nanos, sent_at: Nanos) {
         if self.ceiling.is_none_or(|ceiling| sent_at >= ceiling.lowered_at) {
             let used = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes).min(self.recent.flight);
             let bytes = (used * 3 / 4).max(if self.is_one_of_many { self.packet } else { self.floor() });
@@ -459,19 +459,19 @@ impl Controller {
 
     /// Packets have been lost throughout several timeouts, so the window says nothing about the path
     /// any more. It begins anew at the floor, and doubles in each round trip (RFC 9002 §7.6).
-    pub fn collapse(&mut self) {
+    pub(crate) fn collapse(&mut self) {
         self.window = self.floor();
     }
 
     /// See [`Policer::note_stall`].
-    pub fn note_stall(&mut self, now: Nanos, progress: Nanos, probe_bytes: usize) {
+    pub(crate) fn note_stall(&mut self, now: Nanos, progress: Nanos, probe_bytes: usize) {
         self.policer.note_stall(now, progress, probe_bytes);
     }
 
     /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
     /// cut the runs ever shorter, as in TCP's silly window syndrome. A short queue cannot take such a run.
     #[inline]
-    pub fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         let reserve = if self.was_full && self.ceiling.is_none() { self.limit() / 4 } else { 0 };
         self.sent - self.confirmed + reserve < self.limit()
     }

@@ -6,72 +6,72 @@ use wire::ProcessStatus;
 
 impl Sender {
     /// Writes what the path carries into the status.
-    pub fn report(&self, status: &mut ProcessStatus) {
+    pub(crate) fn report(&self, status: &mut ProcessStatus) {
         status.set_path_rate(self.path.rate());
     }
 
     /// Tells the driver how the path stands, so that it can choose relays.
     #[inline]
-    pub fn publish(&self, out: &mut Outbox) {
+    pub(crate) fn publish(&self, out: &mut Outbox) {
         out.publish_path(self.round_trip(), self.is_limited(), self.is_policed());
     }
 
     /// Whether the window takes another packet. The pace may [still delay](Sender::is_clear) it.
     #[inline]
-    pub fn has_room(&self) -> bool {
+    pub(crate) fn has_room(&self) -> bool {
         self.path.has_room()
     }
 
     /// Whether the path sets the pace, and not the role.
     #[inline]
-    pub fn is_limited(&self) -> bool {
+    pub(crate) fn is_limited(&self) -> bool {
         self.path.is_limiting()
     }
 
     /// Whether a policer drops what exceeds a rate.
     #[inline]
-    pub fn is_policed(&self) -> bool {
+    pub(crate) fn is_policed(&self) -> bool {
         self.path.is_policed()
     }
 
     /// Whether each packet crosses the link so often that a repeat must go only to the few who confirm it.
     #[inline]
-    pub fn has_many_copies(&self) -> bool {
+    pub(crate) fn has_many_copies(&self) -> bool {
         self.path.has_many_copies()
     }
 
     /// How many bytes arrive in this time at the present pace.
     #[inline]
-    pub fn carries(&self, time: Nanos) -> u64 {
+    pub(crate) fn carries(&self, time: Nanos) -> u64 {
         self.path.carries(time)
     }
 
     /// The bytes that count as so many packets. They are fewer with many copies.
     #[inline]
-    pub fn bytes_of(&self, packets: u64) -> u64 {
+    pub(crate) fn bytes_of(&self, packets: u64) -> u64 {
         packets * self.path.unit()
     }
 
     /// The part of the [round trip](Sender::round_trip) that the network takes.
     #[inline]
-    pub fn network_round_trip(&self) -> Nanos {
+    pub(crate) fn network_round_trip(&self) -> Nanos {
         self.path.round_trip()
     }
 
     /// How long an answer takes behind a queue or a policer, and otherwise 0.
     #[inline]
-    pub fn answer_delay(&self) -> Nanos {
+    pub(crate) fn answer_delay(&self) -> Nanos {
         self.path.answer_delay()
     }
 
     /// How long it takes until everything in flight is answered.
-    pub fn drain_time(&self) -> Nanos {
+    pub(crate) fn drain_time(&self) -> Nanos {
         self.round_trip().max(self.path.flight_time())
     }
 
     /// Whether an item may still arrive although later ones have, because the path reorders.
     #[inline]
-    pub fn may_arrive_late(&self, now: Nanos, item: u64) -> bool {
+    pub(crate) fn may_arrive_late(&self, now: Nanos, item: u64) -> bool {
         now < self.path.may_arrive_until(self.sending(item).at)
     }
 }

@@ -8,7 +8,7 @@ use zerocopy::FromZeros;
 
 /// How an item was sent.
 #[derive(Clone, Copy, Debug, FromZeros)]
-pub struct Sending {
+pub(crate) struct Sending {
     item: u64,
     /// When it was sent last.
     pub at: Nanos,
@@ -21,13 +21,13 @@ impl Sending {
     /// Whether the item is lost, if a receiver lacks it that has heard the packet before `heard_until`. The order
     /// of packets tells of a loss, not the time that has passed, which a long queue stretches (RFC 9002 §6.1.1).
     #[inline]
-    pub fn is_overtaken(&self, heard_until: u64) -> bool {
+    pub(crate) fn is_overtaken(&self, heard_until: u64) -> bool {
         self.sequence + REORDER_THRESHOLD < heard_until
     }
 }
 
 /// The latest sendings.
-pub struct Sendings {
+pub(super) struct Sendings {
     /// By item modulo their number.
     table: Box<[Sending]>,
     /// One past the highest item that was sent.
@@ -36,7 +36,7 @@ pub struct Sendings {
 
 impl Sendings {
     /// Of so many items, a power of two.
-    pub fn new(items: usize) -> Sendings {
+    pub(super) fn new(items: usize) -> Sendings {
         let table = <[Sending]>::new_box_zeroed_with_elems(items).expect("memory for the table");
         Sendings { table, top: 0 }
     }
@@ -48,14 +48,14 @@ impl Sendings {
 
     /// How an item was sent; `times` is 0 when it was not.
     #[inline]
-    pub fn get(&self, item: u64) -> Sending {
+    pub(super) fn get(&self, item: u64) -> Sending {
         let sending = self.table[self.at(item)];
         if sending.item == item { sending } else { Sending { item, at: 0, sequence: 0, times: 0 } }
     }
 
     /// An item leaves now, in the packet of this sequence number. Returns whether it has left before.
     #[inline]
-    pub fn mark(&mut self, item: u64, at: Nanos, sequence: u64) -> bool {
+    pub(super) fn mark(&mut self, item: u64, at: Nanos, sequence: u64) -> bool {
         let times = self.get(item).times;
         let place = self.at(item);
         self.table[place] = Sending { item, at, sequence, times: times.saturating_add(1) };
@@ -64,7 +64,7 @@ impl Sendings {
     }
 
     /// The items from this one on count as never sent.
-    pub fn forget_from(&mut self, first: u64) {
+    pub(super) fn forget_from(&mut self, first: u64) {
         for item in first.max(self.top.saturating_sub(self.table.len() as u64))..self.top {
             let at = self.at(item);
             let sending = &mut self.table[at];

@@ -8,10 +8,10 @@ use super::rto::{PROBE_PACKETS, RESEND_LIMIT};
 use crate::protocol::{Nanos, Outbox};
 
 /// The items that a timeout repeats.
-pub type Probes = heapless::Vec<u64, PROBE_PACKETS>;
+pub(crate) type Probes = heapless::Vec<u64, PROBE_PACKETS>;
 
 /// What a role knows about a timeout.
-pub struct Timeout<'a> {
+pub(crate) struct Timeout<'a> {
     /// The oldest items that it waits for.
     pub items: &'a [u64],
     pub cause: TimeoutCause,
@@ -25,7 +25,7 @@ pub struct Timeout<'a> {
 
 /// Why the answers may be missing.
 #[derive(Clone, Copy)]
-pub enum TimeoutCause {
+pub(crate) enum TimeoutCause {
     /// The receiver lacks the items.
     Loss,
     /// The receiver has the items, and is slow or gone, so the probes only ask for an answer. `has_asked` tells
@@ -38,48 +38,48 @@ pub enum TimeoutCause {
 impl Sender {
     /// The round trip of an answer, including the time that the receiver takes.
     #[inline]
-    pub fn round_trip(&self) -> Nanos {
+    pub(crate) fn round_trip(&self) -> Nanos {
         self.rto.round_trip()
     }
 
     /// How long to wait for an answer.
     #[inline]
-    pub fn timeout(&self) -> Nanos {
+    pub(crate) fn timeout(&self) -> Nanos {
         self.rto.timeout()
     }
 
     /// Sets the shortest time that an answer can take. The timeout stays above it.
     #[inline]
-    pub fn set_least_delay(&mut self, delay: Nanos) {
+    pub(crate) fn set_least_delay(&mut self, delay: Nanos) {
         self.rto.set_path(delay);
     }
 
     /// Lengthens the timeout after an unanswered request that is not an item, such as a phase 1a.
-    pub fn back_off(&mut self) {
+    pub(crate) fn back_off(&mut self) {
         self.rto.expired();
     }
 
     /// Resets the timeout to its usual length, because the role has made progress or asks somebody else.
     #[inline]
-    pub fn end_back_off(&mut self) {
+    pub(crate) fn end_back_off(&mut self) {
         self.rto.progress();
     }
 
     /// Whether answers must still show if a timeout came too early. Otherwise a role that tells the
     /// [timer](Sender::on_timer) its last progress need not find out [that of each answer](super::Progress).
     #[inline]
-    pub fn doubts_timeout(&self) -> bool {
+    pub(crate) fn doubts_timeout(&self) -> bool {
         self.rto.is_watching()
     }
 
     #[inline]
-    pub fn is_timer_running(&self) -> bool {
+    pub(crate) fn is_timer_running(&self) -> bool {
         self.waiting_since.is_some()
     }
 
     /// Starts the timer unless it runs. Returns whether it has started now.
     #[inline]
-    pub fn start_timer(&mut self, now: Nanos, out: &mut Outbox) -> bool {
+    pub(crate) fn start_timer(&mut self, now: Nanos, out: &mut Outbox) -> bool {
         let starts = self.waiting_since.is_none();
         if starts {
             self.waiting_since = Some(now);
@@ -90,13 +90,13 @@ impl Sender {
 
     /// Ends the present wait, so that the next one gets a whole timeout.
     #[inline]
-    pub fn reset_timer(&mut self) {
+    pub(crate) fn reset_timer(&mut self) {
         self.waiting_since = None;
     }
 
     /// The role has sent what it could. The timer runs for as long as any item `is_waiting`.
     #[inline]
-    pub fn end_turn(&mut self, now: Nanos, is_waiting: bool, out: &mut Outbox) {
+    pub(crate) fn end_turn(&mut self, now: Nanos, is_waiting: bool, out: &mut Outbox) {
         if is_waiting {
             self.start_timer(now, out);
         } else {
@@ -109,7 +109,7 @@ impl Sender {
     ///
     /// If the role knows when it last made `progress`, the timeout counts from then. Otherwise there is none if
     /// any answer since the last call has brought progress.
-    pub fn on_timer(&mut self, now: Nanos, progress: Option<Nanos>, out: &mut Outbox) -> bool {
+    pub(crate) fn on_timer(&mut self, now: Nanos, progress: Option<Nanos>, out: &mut Outbox) -> bool {
         let since = self.waiting_since.take();
         if let Some(progress) = progress {
             let Some(since) = since.map(|since| since.max(progress)) else { return false };
@@ -127,7 +127,7 @@ impl Sender {
 
     /// Returns the probes for a timeout, which take turns among its items. They need not wait until the path
     /// [is clear](Sender::is_clear).
-    pub fn choose_probes(&mut self, now: Nanos, timeout: Timeout<'_>) -> Probes {
+    pub(crate) fn choose_probes(&mut self, now: Nanos, timeout: Timeout<'_>) -> Probes {
         let Timeout { items, cause, length, copies, tests_route } = timeout;
         let oldest = items.first().map(|item| self.sending(*item));
         let (is_loss, is_question) = match cause {

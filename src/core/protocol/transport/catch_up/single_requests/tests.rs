@@ -6,7 +6,7 @@ use crate::limits::CATCH_UP_MAX;
 use crate::protocol::outbox::GuestState;
 use wire::{Layout, ProcessId, Role};
 
-pub fn outbox() -> Outbox {
+pub(crate) fn outbox() -> Outbox {
     let me = ProcessId { role: Role::Learner, id: 1, incarnation: 9 };
     Outbox::new(Layout { packet: 1472, cluster: 5, trailer: 0 }, me)
 }

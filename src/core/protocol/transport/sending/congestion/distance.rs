@@ -17,9 +17,10 @@ pub(super) struct Distance {
 }
 
 impl Distance {
-    pub const UNKNOWN: Distance = Distance { least: Nanos::MAX, expires: 0, next: Nanos::MAX, next_at: 0 };
+    pub(super) const UNKNOWN: Distance =
+        Distance { least: Nanos::MAX, expires: 0, next: Nanos::MAX, next_at: 0 };
 
-    pub fn note(&mut self, now: Nanos, round_trip: Nanos) {
+    pub(super) fn note(&mut self, now: Nanos, round_trip: Nanos) {
         if round_trip <= self.next || now >= self.next_at + LIFE {
             (self.next, self.next_at) = (round_trip, now);
         }
@@ -29,16 +30,16 @@ impl Distance {
         }
     }
 
-    pub fn has_expired(&self, now: Nanos) -> bool {
+    pub(super) fn has_expired(&self, now: Nanos) -> bool {
         now >= self.expires
     }
 
-    pub fn expire(&mut self) {
+    pub(super) fn expire(&mut self) {
         (self.expires, self.next) = (0, Nanos::MAX);
     }
 
     /// Believes the samples since the last renewal. One of them must be free of the sender's own queue.
-    pub fn renew(&mut self, now: Nanos) {
+    pub(super) fn renew(&mut self, now: Nanos) {
         *self = Distance { least: self.next, expires: now + LIFE, ..Distance::UNKNOWN };
     }
 }
