@@ -6,7 +6,7 @@ use crate::lock;
 use crate::problem::ProblemSummary;
 use axum::http::{Method, Uri};
 use axum::response::Response;
-use paxos_broadcast::program_log as log;
+use paxos_broadcast::internal::program_log as log;
 use std::net::SocketAddr;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

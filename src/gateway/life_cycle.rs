@@ -2,7 +2,7 @@
 
 use crate::Problem;
 use futures_util::future::{Either, select};
-use paxos_broadcast::program_log as log;
+use paxos_broadcast::internal::program_log as log;
 use std::pin::pin;
 use tokio::sync::watch;
 

@@ -1,7 +1,7 @@
 //! The gateway's certificate, which can be renewed while it runs.
 
 use crate::{StartError, lock};
-use paxos_broadcast::program_log as log;
+use paxos_broadcast::internal::program_log as log;
 use std::fmt::Display;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};

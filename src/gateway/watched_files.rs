@@ -3,7 +3,7 @@
 
 use crate::StartError;
 use crate::limits::{FILE_CHECK, FILE_WARNING};
-use paxos_broadcast::program_log as log;
+use paxos_broadcast::internal::program_log as log;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Instant;

@@ -6,7 +6,7 @@ use paxos_admin::health::cluster::ClusterView;
 use paxos_admin::health::judge::judge;
 use paxos_admin::health::readiness::{Demand, readiness};
 use paxos_broadcast::Config;
-use paxos_broadcast::program_log as log;
+use paxos_broadcast::internal::program_log as log;
 use paxos_core::protocol::Nanos;
 use paxos_watch::watcher::Watcher;
 use paxos_watch::{json, metrics};

@@ -22,6 +22,23 @@ use wire::{MIGRATION, Role};
 /// Threads can share it. Values are decided in the order in which they were submitted, whatever is
 /// lost and whichever leader dies. Dropping a client ends it at once: values that are not decided yet
 /// may or may not be. [`Client::finish`] waits for them.
+///
+/// ```no_run
+/// # use paxos_broadcast as paxos;
+/// use paxos::{Client, Config, Learner, Position};
+/// use std::time::Duration;
+///
+/// # fn main() -> Result<(), paxos::Error> {
+/// let config = Config::load("paxos.conf")?;
+/// let client = Client::open(&config, 1)?;
+/// let mut learner = Learner::open(&config, 1, Position::START)?;
+/// let ticket = client.submit(b"any bytes")?;
+/// client.wait(ticket, Duration::from_secs(10))?;
+/// let value = learner.receive(Duration::from_secs(10))?;
+/// println!("{:?}: {} bytes", value.position, value.bytes.len());
+/// # Ok(())
+/// # }
+/// ```
 pub struct Client {
     session: ProcessBound<ClientSession>,
     /// Its id is drawn, so the earlier values with that id are those of strangers.

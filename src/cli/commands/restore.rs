@@ -14,7 +14,7 @@ use owner::{FileOwner, hand_over, make_directory};
 use paxos_admin::procedures::restore::{
     RestoreError, RestoreOptions, RestoreTarget, restore_verified, verify,
 };
-use paxos_broadcast::state::SnapshotDirectory;
+use paxos_broadcast::internal::state::SnapshotDirectory;
 use paxos_core::journal::Journal;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_engine::conf::{Conf, description};

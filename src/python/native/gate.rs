@@ -81,7 +81,7 @@ impl Drop for Held {
         if IS_SHUT.load(SeqCst) {
             std::mem::forget(self.0.take()); // the finalizer may be waiting for this thread
         } else {
-            let _code = paxos::ProgramCode::enter(); // for the object's finalizer
+            let _code = paxos::internal::ProgramCode::enter(); // for the object's finalizer
             attach(|_| self.0 = None);
         }
     }

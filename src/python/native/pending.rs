@@ -87,7 +87,7 @@ impl Pending {
     pub fn in_thread(name: &str, work: impl FnOnce() -> Result<(), Fault> + Send + 'static) -> Pending {
         let (signal, slot) = (Arc::<Signal>::default(), Arc::new(Mutex::new(None)));
         let (own_signal, own_slot) = (Arc::clone(&signal), Arc::clone(&slot));
-        let thread = paxos::spawn_thread(&format!("paxos {name}"), move || {
+        let thread = paxos::internal::spawn_thread(&format!("paxos {name}"), move || {
             let panicked = |_| Err(Fault::ended("Internal", "a thread of the library has panicked"));
             let result = panic::catch_unwind(AssertUnwindSafe(work)).unwrap_or_else(panicked);
             *lock(&own_slot) = Some(result.map(|()| Vec::new()));

@@ -1,7 +1,7 @@
 //! Ties a value to the process that made it.
 
 use crate::fault::Fault;
-use paxos::Origin;
+use paxos::internal::Origin;
 
 /// A forked child can neither use nor drop the value. The library guards its own handles, but this module's
 /// wakers and helper threads stay behind in the parent, too.

@@ -1,7 +1,7 @@
 //! The shape of a typed service. The library has Python judge a command within the call that submits it.
 
 use crate::gate::{self, Held};
-use paxos::{Judgement, Ruling, Shape};
+use paxos::internal::{Judgement, ProgramCode, Ruling, Shape};
 use pyo3::exceptions::PyTypeError;
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
@@ -23,7 +23,7 @@ pub fn parse((text, judge, only_respells): (String, Bound<'_, PyAny>, bool)) -> 
         if only_respells && !command.windows(3).any(is_loose) {
             return Judgement::default();
         }
-        let _code = paxos::ProgramCode::enter(); // for a call over HTTP, this is the gateway's thread
+        let _code = ProgramCode::enter(); // for a call over HTTP, this is the gateway's thread
         gate::attach(|py| {
             let answer = judge.bind(py).call1((PyBytes::new(py, command),));
             answer.and_then(|answer| judgement(&answer)).unwrap_or_else(|error| {

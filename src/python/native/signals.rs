@@ -1,7 +1,7 @@
 //! Lets a thread that the package starts in Python treat signals as the library's own threads do.
 
 use crate::lock;
-use paxos::{ProgramCode, ProgramMask};
+use paxos::internal::{ProgramCode, ProgramMask};
 use pyo3::prelude::*;
 use pyo3::types::PyTuple;
 use std::sync::{Arc, Mutex};

@@ -18,7 +18,7 @@ pub use reader::read_state;
 use crate::{gate, lock};
 use graph::{Graph, ROOT};
 use hashes::{Hashes, Precision};
-use paxos::{ComparisonJob, StateDigests};
+use paxos::internal::{ComparisonJob, StateDigests};
 use pyo3::prelude::*;
 use pyo3::types::PyBytes;
 use std::sync::{Arc, Mutex};

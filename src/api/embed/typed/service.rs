@@ -92,10 +92,12 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
         context: &mut Context<'_, Self>,
     ) -> Result<Self::Reply, Rejection>;
 
-    /// A timer has fired, at the same place in the order on every replica.
+    /// A timer has fired, at the same place in the order on every replica. A panic is undone, and the timer
+    /// fires again later.
     fn on_timer(&mut self, _key: &str, _context: &mut Context<'_, Self>) {}
 
     /// The service switches to this version, and may convert its state. [`Context::version`] is the former one.
+    /// A panic ends the replica.
     fn on_upgrade(&mut self, _version: u32, _context: &mut Context<'_, Self>) {}
 
     /// This state was loaded from a snapshot, and replaces `previous`. Rebuild the fields with `#[serde(skip)]`

@@ -11,7 +11,7 @@ use indicatif::HumanBytes;
 use paxos_admin::procedures::archive::{
     Archive, ArchiveError, Departure, FileKind, Flaw, Point, Shortfall, Timestamp,
 };
-use paxos_broadcast::state::ArchiveFiles;
+use paxos_broadcast::internal::state::ArchiveFiles;
 use paxos_engine::conf::Conf;
 use paxos_engine::text::counted;
 use std::path::Path;

@@ -21,7 +21,7 @@ use paxos_admin::procedures::archive::{
     ArchiveSource, Archiver, ArchiverAction, ArchiverEnd, ArchiverOptions, Catalog, DeletionCause, Intervals,
     Now, Retention,
 };
-use paxos_broadcast::state::{ArchiveFiles, SnapshotDirectory};
+use paxos_broadcast::internal::state::{ArchiveFiles, SnapshotDirectory};
 use paxos_engine::clock::nanos;
 use paxos_engine::conf::{self, Conf};
 use paxos_engine::reactor::ReactorOwner;

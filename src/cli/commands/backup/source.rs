@@ -3,7 +3,7 @@
 use super::progress::ProgressFile;
 use paxos_admin::procedures::backup::file::Sink;
 use paxos_admin::procedures::restore::BackupSource;
-use paxos_broadcast::state::ArchiveFiles;
+use paxos_broadcast::internal::state::ArchiveFiles;
 use std::fs::File;
 use std::io::{self, IsTerminal, Seek, Write};
 use std::os::fd::AsFd;

@@ -3,7 +3,7 @@
 use paxos_admin::procedures::backup::contents::{pack_state, service_of};
 use paxos_admin::procedures::backup::file::FRAME;
 use paxos_admin::procedures::backup::{TransferEvent, TransferId};
-use paxos_broadcast::state::fetch_state;
+use paxos_broadcast::internal::state::fetch_state;
 use paxos_engine::conf::Conf;
 use paxos_engine::poller::Poller;
 use std::collections::BTreeMap;

@@ -5,7 +5,7 @@
 
 use super::graph::{Cell, Graph, ROOT};
 use super::hashes::{Hashes, Precision};
-use paxos::whole_digest;
+use paxos::internal::whole_digest;
 use std::collections::BTreeSet;
 
 /// A `paxos._typed.state._state.NewField`.
