@@ -5,6 +5,7 @@
 
 pub mod cluster;
 pub mod judge;
+pub mod kinds;
 pub mod process;
 pub mod readiness;
 #[doc(hidden)]

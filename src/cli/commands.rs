@@ -34,7 +34,7 @@ use std::io::{self, ErrorKind, IsTerminal, Write};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// Total-order broadcast for a LAN: Multi-Paxos over UDP/IP multicast
+/// Total-order broadcast for a LAN: Multi-Paxos over UDP multicast or unicast
 ///
 /// Every learner prints the values of all clients in the same order, whatever crashes and whatever
 /// the network loses, duplicates or reorders. Values are decided while a proposer and a majority of
@@ -81,15 +81,21 @@ enum PaxosCommand {
     /// Show the processes of a cluster, what is wrong, and what to do about it
     ///
     /// The exit status is 0 without a problem, 1 with one, and 2 when it could not listen.
+    #[command(after_long_help = include_str!("commands/manual/columns.txt"))]
     Status(watch::StatusArgs),
-    /// Wait until an acceptor is a full member
+    /// Wait until a node or an acceptor is ready
     ///
-    /// Use it as a readiness probe, and with --spare between the steps of a rolling restart. The exit
-    /// status is 0 if the acceptor is ready, 1 if it is not, and 2 when the command could not listen.
+    /// It is ready once it votes in a quorum that has just answered, has refetched any data that it lost,
+    /// and has space. A node's replica must answer calls, too. The outage of another node does not fail the
+    /// command, so it suits a readiness probe. Add --spare between the steps of a rolling restart.
+    ///
+    /// The command does not work with `status off`. The exit status is 0 if the acceptor is ready, 1 if it
+    /// is not, and 2 when the command could not listen.
     Ready(ready::ReadyArgs),
     /// Watch a cluster live in the terminal; press q to quit
     Top {
-        /// Configuration file of the cluster
+        /// Configuration file of the cluster, or the data directory of a node
+        #[arg(default_value = watch::CONF)]
         conf: PathBuf,
     },
     /// Serve the state of a cluster as Prometheus metrics over HTTP
@@ -133,10 +139,10 @@ enum PaxosCommand {
     /// continues in the new cluster. Clients, learners and replicas switch automatically. If this command
     /// fails or is killed, run it again.
     Migrate(migrate::MigrateArgs),
-    /// Raise the protocol level of a running cluster, after every process runs this release
+    /// Raise the protocol level of an old log now, instead of before its next value
     ///
-    /// Older releases cannot read the log afterwards, so this ends the chance to roll back. The command
-    /// refuses while it hears an older process, and names it.
+    /// Releases up to 0.6.0 cannot read the log afterwards. The command refuses while it hears a process of
+    /// such a release, and names it.
     Upgrade {
         /// Configuration file of the cluster
         conf: PathBuf,

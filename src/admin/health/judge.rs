@@ -1,5 +1,5 @@
-//! The findings about a cluster: a function of what its processes report. `docs/reference/status.md`
-//! explains each kind.
+//! The findings about a cluster: a function of what its processes report. [`super::kinds`] explains each
+//! kind.
 //!
 //! A problem needs attention now: values are not decided, are late, or may soon not be decided.
 
@@ -24,7 +24,6 @@ mod tests;
 
 use super::cluster::{ClusterView, Deafness};
 use super::process::{ObservedProcess, ProcessKey};
-use crate::health::finding::Severity::{self, Problem, Warning};
 use crate::health::finding::{Finding, Findings, Remedy};
 use crate::limits::WATCH_PROCESSES;
 use crate::protocol::Nanos;
@@ -34,74 +33,6 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 use wire::Role;
-
-/// All kinds of findings.
-pub const KINDS: &[(&str, Severity)] = &[
-    ("nobody", Problem),
-    ("no-status", Problem),
-    ("no-majority", Problem),
-    ("no-leader", Problem),
-    ("two-leaders", Problem),
-    ("deaf", Problem),
-    ("acceptor-missing", Problem),
-    ("acceptor-unheard", Problem),
-    ("acceptor-lags", Problem),
-    ("disk-full", Problem),
-    ("learners-differ", Problem),
-    ("logs-differ", Problem),
-    ("log-disputed", Problem),
-    ("learner-lags", Problem),
-    ("learner-stuck", Problem),
-    ("silent", Problem),
-    ("drops", Problem),
-    ("settings-differ", Problem),
-    ("other-configuration", Problem),
-    ("other-version", Problem),
-    ("same-id", Problem),
-    ("client-waits", Problem),
-    ("outdated", Problem),
-    ("replicas-unsaved", Problem),
-    ("reserved", Problem),
-    ("replica-diverged", Problem),
-    ("replicas-differ", Problem),
-    ("snapshot-fails", Problem),
-    ("replica-failed", Problem),
-    ("vote-missing", Problem),
-    ("replica-stuck", Problem),
-    ("replica-unready", Problem),
-    ("transfers-fail", Problem),
-    ("no-replica", Problem),
-    ("needs-recovery", Problem),
-    ("keys-conflict", Problem),
-    ("successor-unhealthy", Problem),
-    ("low-tolerance", Problem),
-    ("partly-heard", Problem),
-    ("path-mtu", Problem),
-    ("no-spare", Warning),
-    ("could-found", Warning),
-    ("address-differs", Warning),
-    ("replica-missing", Warning),
-    ("unwatched", Warning),
-    ("acceptor-blind", Warning),
-    ("direct-path", Warning),
-    ("disk-slow", Warning),
-    ("drops-past", Warning),
-    ("filling", Warning),
-    ("joining", Warning),
-    ("keys-differ", Warning),
-    ("moved", Warning),
-    ("no-cluster-time", Warning),
-    ("state-not-compared", Warning),
-    ("commands-fail", Warning),
-    ("deploy-unfinished", Warning),
-    ("new-fields-differ", Warning),
-    ("no-learner", Warning),
-    ("no-standby", Warning),
-    ("unanswered", Warning),
-    ("unreadable", Warning),
-    ("upgrade-ready", Warning),
-    ("versions-differ", Warning),
-];
 
 /// All findings, problems first.
 pub fn judge(cluster: &ClusterView, now: Nanos) -> Vec<Finding> {

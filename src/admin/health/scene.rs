@@ -2,7 +2,8 @@
 //! the processes report and how time passes.
 
 use super::cluster::{ClusterView, HeardPacket, ViewConf};
-use super::judge::{KINDS, judge};
+use super::judge::judge;
+use super::kinds::kinds_of;
 use super::process::ProcessKey;
 use crate::health::finding::{Finding, Severity};
 use crate::protocol::Nanos;
@@ -252,7 +253,8 @@ impl Scene {
 
     pub fn findings(&self) -> Vec<Finding> {
         let findings = judge(&self.cluster, self.now);
-        let is_known = |finding: &Finding| KINDS.contains(&(finding.kind, finding.severity));
+        let is_known =
+            |finding: &Finding| kinds_of(finding.severity).iter().any(|(name, _)| *name == finding.kind);
         assert!(findings.iter().all(is_known), "{findings:?}");
         findings
     }

@@ -23,6 +23,8 @@ pub struct ReadyArgs {
     #[arg(long, value_name = "DURATION", value_parser = conf::wait)]
     wait: Option<Duration>,
     /// Also require that a quorum remains if any one other node stops, as a rolling restart needs
+    ///
+    /// This check cannot see a filter that drops the packets of only some roles of a node.
     #[arg(long)]
     spare: bool,
 }

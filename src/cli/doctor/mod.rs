@@ -13,8 +13,7 @@
 //!
 //! In networks without multicast a doctor examines the way to each listed process: see [`members`].
 //!
-//! [`live`], [`host`] and [`igmp`] use the system, the rest is pure. `docs/reference/doctor.md` explains
-//! every finding.
+//! [`live`], [`host`] and [`igmp`] use the system, the rest is pure. [`kinds`] explains every finding.
 
 pub mod clocks;
 pub mod course;
@@ -23,6 +22,7 @@ pub mod host;
 pub mod igmp;
 pub mod json;
 pub mod judge;
+pub mod kinds;
 pub mod live;
 pub mod marks;
 pub mod members;

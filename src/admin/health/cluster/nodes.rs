@@ -32,7 +32,7 @@ pub struct ObservedNode<'a> {
     pub address: Option<String>,
     /// `voter`, `joining`, or `none` for a separate proposer.
     pub vote: &'static str,
-    /// What it does, or why it cannot. `docs/reference/status.md` explains the words.
+    /// What it does, or why it cannot. `paxos status --help` explains the words.
     pub state: &'static str,
     /// The same for its replica.
     pub replica: Option<&'static str>,

@@ -14,17 +14,6 @@ fn contains(text: &str, parts: &[&str]) {
 }
 
 #[test]
-fn the_documentation_explains_each_kind_where_it_belongs() {
-    let page = include_str!("../../../../docs/reference/status.md");
-    let (problems, warnings) = page.split_once("Warnings do not change").expect("both are there");
-    for &(kind, severity) in KINDS {
-        let row = format!("\n| `{kind}` |");
-        let is_problem = severity == Severity::Problem;
-        assert_eq!((problems.contains(&row), warnings.contains(&row)), (is_problem, !is_problem), "{kind}");
-    }
-}
-
-#[test]
 fn nothing_is_wrong_with_a_healthy_cluster() {
     let mut scene = Scene::healthy();
     assert_eq!(scene.findings(), []);

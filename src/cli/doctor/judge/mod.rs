@@ -1,5 +1,5 @@
 //! The findings of `paxos doctor`: a function of what is known about the host and of what the hosts
-//! heard. `docs/reference/doctor.md` explains each kind.
+//! heard. [`super::kinds`] explains each kind.
 
 mod agreement;
 pub mod host;

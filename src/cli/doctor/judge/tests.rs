@@ -8,6 +8,7 @@ mod multicast;
 use super::*;
 use crate::doctor::course::{Course, CourseSetup, settings};
 use crate::doctor::facts::{Bridge, Buffer, HostLink, Querier, Unsent};
+use crate::doctor::kinds::KINDS;
 use crate::doctor::plan;
 use crate::finding::Severity;
 use paxos_core::limits::MS;
@@ -17,7 +18,6 @@ use paxos_engine::net::batch::SendMode;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use wire::{Hello, Layout, PACKET_MAX, Packet, ProcessId, Refusal, Role, Stamp, Tally, host_field};
 
-const DOCS: &str = include_str!("../../../../docs/reference/doctor.md");
 const CONF: &str = "clients 239.0.0.1 5000\nproposers 239.0.0.1 6000\nacceptors 239.0.0.1 7000\n\
                     learners 239.0.0.1 8000\ninterface eth0\n";
 const BROADCAST: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 0, 0, 255)), 5000);
@@ -137,7 +137,7 @@ impl World {
 
 fn names_of(findings: &[Finding]) -> (Vec<&'static str>, String) {
     for Finding { kind, .. } in findings {
-        assert!(DOCS.contains(&format!("\n| `{kind}` |")), "reference/doctor.md does not explain {kind}");
+        assert!(KINDS.iter().any(|(name, _)| name == kind), "kinds.rs does not explain {kind}");
     }
     let message = findings.first().map_or(String::new(), |finding| finding.message.clone());
     (findings.iter().map(|finding| finding.kind).collect(), message)
@@ -189,9 +189,7 @@ fn every_finding_of_the_docs_exists() {
         include_str!("network/silence.rs"),
         include_str!("../members/judge.rs"),
     ];
-    let (findings, _) = DOCS.split_once("## The object of").expect("the page explains the JSON");
-    let kinds = findings.lines().filter_map(|line| line.strip_prefix("| `")?.split_once('`'));
-    for (kind, _) in kinds {
+    for (kind, _) in KINDS {
         assert!(sources.iter().any(|source| source.contains(&format!("\"{kind}\""))), "{kind}");
     }
 }

@@ -2,13 +2,13 @@
 
 use super::*;
 use crate::doctor::facts::{Buffer, Facts, HostLink, Querier};
+use crate::doctor::kinds::KINDS;
 use crate::finding::{Finding, Severity};
 use paxos_engine::conf::Conf;
 use paxos_engine::net::batch::SendMode;
 use std::net::{IpAddr, Ipv4Addr};
 use wire::{Layout, ProcessId, Stamp};
 
-const DOCS: &str = include_str!("../../../../docs/reference/doctor.md");
 const CONF: &str = "clients unicast 5000\nproposers unicast 1=10.0.0.1:6000 2=10.0.0.2:6000\n\
                     acceptors unicast 1=10.0.0.1:7000 2=10.0.0.2:7000 3=10.0.0.3:7000\nlearners unicast 8000\n";
 /// IP and UDP headers.
@@ -126,7 +126,7 @@ fn answer(role: Role, layout: Layout, question: &[u8]) -> Answer {
 fn found(facts: &Facts, survey: &MemberSurvey) -> Vec<(Severity, &'static str, String)> {
     let findings: Vec<Finding> = judge::findings(facts, survey);
     for finding in &findings {
-        assert!(DOCS.contains(&format!("| `{}` |", finding.kind)), "{} is not documented", finding.kind);
+        assert!(KINDS.iter().any(|(name, _)| *name == finding.kind), "{} is not documented", finding.kind);
     }
     findings.into_iter().map(|finding| (finding.severity, finding.kind, finding.message)).collect()
 }
