@@ -25,6 +25,7 @@ def places(top: Path, manual: Path) -> dict[Path, Path]:
     files[ROOT / "wire/tool/json.md"] = manual / "reference/json.md"
     files[ROOT / "src/watch/json.md"] = manual / "reference/status-json.md"
     files[ROOT / "src/cli/doctor/json.md"] = manual / "reference/doctor-json.md"
+    files[ROOT / "src/sim/check/exemptions.md"] = manual / "internals/exemptions.md"
     return files
 
 

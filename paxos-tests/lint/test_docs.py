@@ -47,12 +47,16 @@ def broken_links(pages):
     ]
 
 
-@cache
-def help_text(program, *commands):
+def program_path(program):
     path = os.environ.get(f"{program.upper()}_BIN", ROOT / "target/release" / program)
     if not Path(path).exists():
         raise unittest.SkipTest(f"{path} is missing")
-    return output(path, *commands, "--help")
+    return path
+
+
+@cache
+def help_text(program, *commands):
+    return output(program_path(program), *commands, "--help")
 
 
 def subcommands(*words):
@@ -140,13 +144,16 @@ class Docs(unittest.TestCase):
         code = (ROOT / "docs/examples/counter.py").read_text()
         self.assertIn(f"```python\n{code}```", (ROOT / "docs/program/python.md").read_text())
 
-    def test_the_tutorial_quotes_the_examples_that_it_runs(self):
-        page = (ROOT / "docs/start/tutorial.md").read_text()
-        for language, example in [("python", "counter.py"), ("rust", "counter.rs")]:
-            quotes = re.findall(rf"(?ms)^```{language}\n(.*?)^```", page)
-            self.assertTrue(quotes)
-            for quote in quotes:
-                self.assertIn(quote, (ROOT / "docs/examples" / example).read_text())
+    def test_the_tutorial_quotes_the_example_that_it_runs(self):
+        quotes = re.findall(r"(?ms)^```python\n(.*?)^```", (ROOT / "docs/start/tutorial.md").read_text())
+        self.assertTrue(quotes)
+        for quote in quotes:
+            self.assertIn(quote, (ROOT / "docs/examples/counter.py").read_text())
+
+    def test_the_scenario_of_the_manual_succeeds(self):
+        page = (ROOT / "docs/internals/simulator.md").read_text().replace("\\\n", "")
+        [(seed, script)] = re.findall(r'paxos sim --seed (\d+) --script "([^"]+)"', page)
+        output(program_path("paxos"), "-q", "sim", "--seed", seed, "--script", script)
 
     def test_the_reference_lists_every_command(self):
         listed = {words[1] for words in command_lines(ROOT / "docs/reference/commands.md")}
@@ -154,8 +161,8 @@ class Docs(unittest.TestCase):
 
     def test_documented_commands_and_options_exist(self):
         unknown = []
-        # search/planted/ describes a patched build, and replica.md has thread names such as `paxos fetch`.
-        for page in files("*.md", ":!paxos-tests/search/planted/README.md", ":!docs/internals/replica.md"):
+        # search/planted/ describes a patched build.
+        for page in files("*.md", ":!paxos-tests/search/planted/README.md"):
             for words in command_lines(page):
                 depth = 1
                 while depth < len(words) and words[depth] in subcommands(*words[:depth]):

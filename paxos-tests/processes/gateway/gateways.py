@@ -26,11 +26,6 @@ remote = sys.modules["remote"] = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(remote)
 
 
-def example(page, language):
-    """The first block of code in this language that a page of the manual shows."""
-    return (ROOT / "docs" / page).read_text().split(f"```{language}\n")[1].split("```")[0]
-
-
 class Response:
     def __init__(self, response):
         self.status, self.headers, self.body = response.status, response.headers, response.read()
@@ -103,7 +98,7 @@ class Cluster(BaseCluster):
 
     def nginx(self, address, ports):
         """Runs the configuration of the manual, with these gateways."""
-        text = example("operate/gateways.md", "nginx").replace("listen 80;", f"listen {address};")
+        text = (ROOT / "docs/operate/nginx.conf").read_text().replace("listen 80;", f"listen {address};")
         for number, port in enumerate(ports, 1):
             text = text.replace(f"db{number}:7080", f"127.0.0.1:{port}")
         for name in "client_body", "proxy", "fastcgi", "uwsgi", "scgi":

@@ -12,7 +12,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from gateways import PAXOS, ROOT, Cluster, example, is_ready, request, until
+from gateways import PAXOS, ROOT, Cluster, is_ready, request, until
 
 PROXY, SITE = 8080, 8000
 GATEWAYS = [11, 12, 13]
@@ -87,7 +87,8 @@ class Deploy(unittest.TestCase):
         browser.ask("Page.navigate", url=f"http://127.0.0.1:{SITE}")
         until("the page is there", lambda: browser.evaluate("document.title") == "site")
         call = f"follow('http://127.0.0.1:{PROXY}/v1/values?last=0', (one) => seen.push(one.value))"
-        browser.evaluate(f"{example('program/http.md', 'js')}; seen = []; {call}; 0")
+        script = (ROOT / "docs/program/follow.js").read_text()
+        browser.evaluate(f"{script}; seen = []; {call}; 0")
         self.gateway_of_browser()
 
     def start(self, id):
