@@ -48,7 +48,15 @@ pub enum Order {
 /// Checks all inputs. Afterwards [`look_up`] finds the lines of the packets that prove a violation.
 pub fn check(inputs: Vec<CaptureInput>, order: Order, host: &mut dyn Host) -> CheckReport {
     let mut checker = CaptureChecker::new(inputs.len(), order);
-    Merge::new(inputs).each(host, |at, datagram| checker.datagram(at, datagram));
+    let mut merge = Merge::new(inputs);
+    let mut goes_on = true;
+    while goes_on {
+        while let Some((at, datagram)) = merge.poll(host) {
+            checker.datagram(at, &datagram);
+            merge.reuse(datagram);
+        }
+        goes_on = merge.wait(host);
+    }
     checker.finish()
 }
 

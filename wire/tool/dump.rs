@@ -18,13 +18,13 @@ pub(crate) use filter::values;
 pub use filter::{BallotId, Filter, InstanceFilter, SenderId};
 pub(crate) use merge::Merge;
 pub use merge::{CaptureInput, DatagramStream, StreamItem};
-pub(crate) use output::OutputHost;
 pub use output::{FlushFirst, Output};
 pub(crate) use selection::Selection;
 pub(crate) use unsealed::Unsealed;
 
 use crate::capture::{self, CaptureGaps, CapturedDatagram, SkippedFrames};
 use crate::outline::{FoundPart, Part, parts};
+use crate::text::plural;
 use json::Json;
 pub(crate) use json::Object;
 use lines::LinePrinter;
@@ -59,8 +59,7 @@ pub enum DumpFormat {
 pub trait Host {
     /// Called when the rest of an input cannot be read. The other inputs continue.
     fn failed(&mut self, name: &str, error: capture::CaptureError);
-    /// Called when no input has data yet. Flushes the output and waits a moment. Returns false to
-    /// stop reading.
+    /// Called when no input has data yet. Waits a moment. Returns false to stop reading.
     fn wait(&mut self) -> bool;
     /// Called whenever an input turns out to lack more packets, with all its gaps so far.
     fn note_gaps(&mut self, _name: &str, _gaps: CaptureGaps) {}
@@ -79,20 +78,21 @@ pub fn dump<W: Write>(
     output: &Output<W>,
     host: &mut dyn Host,
 ) -> (DumpSummary, io::Result<()>) {
-    let host = &mut OutputHost { host, output };
     let mut merge = Merge::new(inputs);
     let mut printer = Printer::new(options);
-    while let Some((at, datagram)) = merge.next(host) {
-        let file = merge.name(at);
+    let mut goes_on = true;
+    while goes_on {
+        let Some((at, datagram)) = merge.poll(host) else {
+            goes_on = output.flush() && merge.wait(host);
+            continue;
+        };
         let had_doubts = printer.selection.has_doubts();
-        output.with(|text| printer.print(text, file, &datagram));
+        output.with(|text| printer.print(text, merge.name(at), &datagram));
         if !had_doubts && printer.selection.has_doubts() {
             host.note_doubt();
         }
         merge.reuse(datagram);
-        if !output.flush_when_full() {
-            break;
-        }
+        goes_on = output.flush_when_full();
     }
     printer.selection.report(host);
     (DumpSummary { frames: merge.skipped(), ..printer.summary }, output.finish())
@@ -116,7 +116,6 @@ pub struct DumpSummary {
 impl fmt::Display for DumpSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let SkippedFrames { foreign, fragments, truncated } = self.frames;
-        let plural = |count| if count == 1 { "" } else { "s" };
         write!(f, "{} packet{}, {} malformed, ", self.packets, plural(self.packets), self.malformed)?;
         if self.left_out > 0 {
             write!(f, "{} more that the filters left out, ", self.left_out)?;

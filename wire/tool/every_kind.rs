@@ -1,12 +1,10 @@
 //! Every command knows every kind of packet, also within a bundle. A new kind or a new command
 //! fails these tests until the commands are taught, or the command is listed here.
 
-use crate::capture::samples::run::Calm;
-use crate::capture::samples::{bundle, examples, frame, pcap, udp};
-use crate::capture::{Capture, LinkType};
+use crate::capture::samples::{Heard, bundle, datagram, dumped, examples, inputs, on_ethernet, pcap};
 use crate::check::{Order, check};
 use crate::cli::WireArgs;
-use crate::dump::{CaptureInput, Depth, DumpFormat, DumpOptions, Filter, Output, dump};
+use crate::dump::{CaptureInput, Depth, DumpFormat, DumpOptions, Filter};
 use crate::facts::instances;
 use crate::flow::{FlowOptions, PictureFormat, flow};
 use crate::outline::parts;
@@ -20,16 +18,12 @@ use wire::{HEADER_LEN, Kind, MAGIC, Packet, VERSION};
 struct Case<'a> {
     packet: Packet<'a>,
     is_bundled: bool,
-    file: Vec<u8>,
-}
-
-fn capture_of(datagram: &[u8]) -> Vec<u8> {
-    pcap(&[frame(LinkType::ETHERNET, &udp(datagram))])
+    files: [Vec<u8>; 1],
 }
 
 impl Case<'_> {
     fn inputs(&self) -> Vec<CaptureInput<'_>> {
-        vec![CaptureInput { name: "a".into(), stream: Box::new(Capture::new(&self.file[..])) }]
+        inputs(&self.files)
     }
 
     fn filter(&self) -> Filter {
@@ -39,13 +33,12 @@ impl Case<'_> {
 
     fn dumped(&self, format: DumpFormat) -> String {
         let options = DumpOptions { filter: self.filter(), format, depth: Depth::Fields, colour: false };
-        let mut text = Vec::new();
-        dump(self.inputs(), &options, &Output::new(&mut text), &mut Calm).1.expect("a vector takes it");
-        String::from_utf8(text).expect("text")
+        dumped(self.inputs(), &options, &mut Heard::default()).0
     }
 
     fn is_known_to(&self, command: &str) -> bool {
         let (name, line) = (self.packet.kind.name(), self.packet.to_string());
+        let host = &mut Heard::default();
         match command {
             "dump" => {
                 let object: Value = serde_json::from_str(&self.dumped(DumpFormat::Json)).unwrap_or_default();
@@ -53,21 +46,21 @@ impl Case<'_> {
                 object["kind"] == name && lines.contains(&line) && !lines.contains("\n    rest ")
             }
             "stat" => {
-                let counts = stat::stat(self.inputs(), &self.filter(), &mut Calm);
+                let counts = stat::stat(self.inputs(), &self.filter(), host);
                 stat::json(&counts).contains(&format!("\"{name}\"")) && stat::text(&counts).contains(name)
             }
             "flow" => {
                 let (filter, format) = (self.filter(), PictureFormat::Svg);
                 let options =
                     FlowOptions { filter, is_explained: false, format, events_max: 10, title: String::new() };
-                let (picture, summary) = flow(self.inputs(), &options, &mut Calm);
+                let (picture, summary) = flow(self.inputs(), &options, host);
                 summary.packets == 1 && picture.contains(&format!("{} {name}", self.packet.sender))
             }
             // The judge's `match` has no wildcard, so it suffices that the packet gets there.
             "check" => {
                 let is_bundle = self.packet.kind == Kind::Bundle;
                 let expected = 1 + u64::from(self.is_bundled || is_bundle);
-                check(self.inputs(), Order::Unknown, &mut Calm).packets == expected
+                check(self.inputs(), Order::Unknown, host).packets == expected
             }
             // A fragment counts only together with the others, and a promise belongs to an election.
             "story" => {
@@ -75,8 +68,8 @@ impl Case<'_> {
                     || self.packet.kind == Kind::Phase1b
                     || instances(&self.packet).all(|range| {
                         let subject = Subject::Instance(range.first);
-                        let scope = story::find(self.inputs(), subject, &mut Calm);
-                        story::tell(self.inputs(), subject, &scope, &mut Calm).contains("Where the time went")
+                        let scope = story::find(self.inputs(), subject, host);
+                        story::tell(self.inputs(), subject, &scope, host).contains("Where the time went")
                     })
             }
             // Its own tests compare each field with what tshark shows.
@@ -88,21 +81,13 @@ impl Case<'_> {
 }
 
 #[test]
-fn every_kind_has_an_example() {
-    let examples = examples();
-    for kind in Kind::ALL {
-        assert!(examples.iter().any(|bytes| bytes[3] == kind as u8), "{kind}");
-    }
-}
-
-#[test]
 fn every_command_knows_every_kind_alone_and_in_a_bundle() {
     let program = WireArgs::command();
     for bytes in examples() {
         let packet = Packet::parse(&bytes).expect("an example is well formed");
         let bundled = (packet.kind != Kind::Bundle).then(|| (true, bundle(&[&bytes])));
         for (is_bundled, datagram) in [(false, bytes.clone())].into_iter().chain(bundled) {
-            let case = Case { packet, is_bundled, file: capture_of(&datagram) };
+            let case = Case { packet, is_bundled, files: [pcap(&[on_ethernet(&datagram)])] };
             for command in program.get_subcommands().map(clap::Command::get_name) {
                 assert!(
                     case.is_known_to(command),
@@ -118,8 +103,7 @@ fn no_kind_hides_other_packets() {
     for bytes in examples() {
         let start = [MAGIC[0], MAGIC[1], VERSION];
         let inner = bytes[HEADER_LEN..].windows(start.len()).filter(|window| *window == start).count();
-        let datagram = Capture::new(&capture_of(&bytes)[..]).next().expect("one").expect("it is whole");
-        assert_eq!(parts(&datagram).count(), 1 + inner, "{:?}", Packet::parse(&bytes));
+        assert_eq!(parts(&datagram(&bytes)).count(), 1 + inner, "{:?}", Packet::parse(&bytes));
     }
 }
 

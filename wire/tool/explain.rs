@@ -22,17 +22,16 @@ mod traces;
 mod values;
 
 pub(crate) use event::{Event, Occurrence};
-pub(crate) use interpreter::Interpreter;
+pub(crate) use interpreter::{Interpreter, is_step};
 pub(crate) use lines::Lines;
-pub(crate) use recent::RecentMap;
+pub(crate) use recent::{GENERATION, RecentMap};
 pub(crate) use step::{ElectionVerb, Evidence, Instances, SentPacket, Step};
 pub(crate) use values::Contents;
 
-use crate::capture::{CaptureError, CaptureGaps, SkippedFrames};
-use crate::dump::{CaptureInput, DumpSummary, Filter, Host, Merge, Output, OutputHost};
-use crate::outline::Part;
-use crate::sighting::{Sighting, Sightings};
-use crate::text::cut_advice;
+use crate::capture::SkippedFrames;
+use crate::dump::{CaptureInput, DumpSummary, Filter, Host, Output};
+use crate::sighting::Sightings;
+use crate::text::plural;
 use std::fmt;
 use std::io::{self, Write};
 use std::time::Instant;
@@ -68,10 +67,8 @@ pub struct ExplainSummary {
     lines: u64,
     /// The packets of the captures, with all their copies.
     packets: u64,
-    /// Packets that cannot be read, and may hide steps.
-    sealed: u64,
-    cut: u64,
-    malformed: u64,
+    /// Some packets cannot be read, and may hide steps.
+    has_unreadable: bool,
     is_filtered: bool,
     /// The filter names instances, and no line does.
     lacks_instances: bool,
@@ -89,74 +86,30 @@ pub fn explain<W: Write>(
 ) -> (ExplainSummary, io::Result<()>) {
     let detail = if options.lists_all { Detail::AllValues } else { Detail::Steps };
     let (mut interpreter, mut events) = (Interpreter::new(&inputs, &options.filter, detail), Vec::new());
-    let (mut merge, mut sightings) = (Merge::new(inputs), Sightings::new(&options.filter));
-    let mut summary =
-        ExplainSummary { is_filtered: options.filter != Filter::default(), ..ExplainSummary::default() };
-    let mut printer = Printer {
-        held: Lines::default(),
-        options,
-        lines: 0,
-        has_instances: false,
-        host: OutputHost { host, output },
+    let mut sightings = Sightings::new(inputs, &options.filter);
+    let mut summary = ExplainSummary {
+        is_filtered: options.filter != Filter::default(),
+        lacks_instances: options.filter.instances.is_some(),
+        ..ExplainSummary::default()
     };
-    while let Some((file, datagram)) = merge.next(&mut printer) {
-        sightings.find(file, &datagram, &merge.ended, |sighting| {
-            summary.count(&sighting, &mut printer.host);
+    let (mut lines, mut goes_on) = (Lines::default(), true);
+    while goes_on {
+        goes_on = sightings.read(host, |sighting| {
+            summary.packets += 1;
             interpreter.see(&sighting, &mut events);
-            events.drain(..).for_each(|event| printer.held.add(event));
-        });
-        merge.reuse(datagram);
-        printer.print_due();
-        if !output.flush_when_full() {
-            break;
+            events.drain(..).for_each(|event| lines.add(event));
+        }) || output.flush() && sightings.copies.merge.wait(host);
+        let is_due = !goes_on || options.is_live && lines.settle(Instant::now());
+        while let Some(line) = lines.release(if is_due { 0 } else { Lines::HELD_MAX }) {
+            summary.lines += 1;
+            summary.lacks_instances &= !line.names_instances();
+            output.with(|text| line.print(text, options.colour));
         }
+        goes_on &= output.flush_when_full();
     }
-    printer.print(0);
-    summary.lines = printer.lines;
-    summary.lacks_instances = options.filter.instances.is_some() && !printer.has_instances;
-    (summary.undecided, summary.frames) = (interpreter.undecided(), merge.skipped());
+    (summary.undecided, summary.frames) = (interpreter.undecided(), sightings.copies.merge.skipped());
+    summary.has_unreadable = !sightings.warnings.is_empty();
     (summary, output.finish())
-}
-
-/// Prints the lines that wait no longer. It is also the host, so that it can print while the inputs are silent.
-struct Printer<'a, W> {
-    held: Lines,
-    options: &'a ExplainOptions,
-    /// How many lines it has printed, and whether any of them was about instances.
-    lines: u64,
-    has_instances: bool,
-    host: OutputHost<'a, W>,
-}
-
-impl<W: Write> Printer<'_, W> {
-    fn print_due(&mut self) {
-        let is_due = self.options.is_live && self.held.settle(Instant::now());
-        self.print(if is_due { 0 } else { Lines::HELD_MAX });
-    }
-
-    /// Prints all but the last `kept` lines.
-    fn print(&mut self, kept: usize) {
-        while let Some(line) = self.held.release(kept) {
-            self.lines += 1;
-            self.has_instances |= line.names_instances();
-            self.host.output.with(|text| line.print(text, self.options.colour));
-        }
-    }
-}
-
-impl<W: Write> Host for Printer<'_, W> {
-    fn failed(&mut self, name: &str, error: CaptureError) {
-        self.host.failed(name, error);
-    }
-
-    fn wait(&mut self) -> bool {
-        self.print_due();
-        self.host.wait()
-    }
-
-    fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
-        self.host.note_gaps(name, gaps);
-    }
 }
 
 impl ExplainSummary {
@@ -164,41 +117,10 @@ impl ExplainSummary {
     pub fn is_empty(&self) -> bool {
         self.packets == 0
     }
-
-    /// Counts a packet, and names the remedy at the first one that cannot be read.
-    fn count(&mut self, sighting: &Sighting, host: &mut dyn Host) {
-        self.packets += 1;
-        match sighting.part {
-            _ if sighting.part.lacks_key() => {
-                self.sealed += 1;
-                if self.sealed == 1 {
-                    host.warn(
-                        "sealed packets are left out; --key FILE is missing, or names the key of another cluster",
-                    );
-                }
-            }
-            Part::Cut((_, outline)) if outline.is_none_or(|outline| interpreter::is_step(outline.kind)) => {
-                self.cut += 1;
-                if self.cut == 1 {
-                    host.warn(&cut_advice());
-                }
-            }
-            Part::Malformed(_) => {
-                self.malformed += 1;
-                if self.malformed == 1 {
-                    host.warn(
-                        "malformed packets are left out; wire dump --malformed shows what is wrong with them",
-                    );
-                }
-            }
-            _ => {}
-        }
-    }
 }
 
 impl fmt::Display for ExplainSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plural = |count| if count == 1 { "" } else { "s" };
         let ExplainSummary { lines, packets, frames, .. } = *self;
         if packets == 0 {
             return DumpSummary { frames, ..DumpSummary::default() }.fmt(f);
@@ -209,7 +131,7 @@ impl fmt::Display for ExplainSummary {
             Some((first, count)) => {
                 write!(f, "; the capture shows no decision for {count} instances, from {first} on")
             }
-            None if self.sealed + self.cut + self.malformed > 0 => Ok(()),
+            None if self.has_unreadable => Ok(()),
             None if self.lacks_instances => {
                 f.write_str("; no proposal or vote of that instance passes the filters")
             }

@@ -11,6 +11,7 @@ mod addresses;
 pub mod capture;
 pub mod check;
 pub mod cli;
+mod copies;
 mod dissector;
 pub mod dump;
 #[cfg(test)]

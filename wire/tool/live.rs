@@ -223,16 +223,14 @@ mod tests {
     #[cfg(target_os = "linux")]
     fn what_is_sent_to_a_group_comes_as_a_capture_or_is_counted_as_dropped() {
         use crate::capture::Capture;
-        use std::{io::Write, net::Ipv4Addr};
+        use std::net::Ipv4Addr;
         let [_, high, mid, low] = std::process::id().to_be_bytes();
         let address = Ipv4Addr::new(239, 128 | high & 63, mid, low);
-        let path = std::env::temp_dir().join(format!("wire-live-{}.conf", std::process::id()));
-        let mut file = std::fs::File::create(&path).expect("it can be written");
+        let path = tempfile::NamedTempFile::new().expect("a temporary file").into_temp_path();
         let text = format!("{CONF}key our.key\n").replace("239.0.0.1", &address.to_string());
-        file.write_all(text.as_bytes()).expect("there is space");
+        std::fs::write(&path, text).expect("there is space");
         let live = Live::open(&path, Arc::default()).expect("loopback is there");
         assert_eq!(live.key_file(), Some(&*path.with_file_name("our.key")));
-        std::fs::remove_file(&path).expect("it is ours");
         let sender = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback has ports");
         socket2::SockRef::from(&sender).set_multicast_if_v4(&Ipv4Addr::LOCALHOST).expect("it is there");
         sender.send_to(b"PX 1", (address, 6000)).expect("loopback takes it");

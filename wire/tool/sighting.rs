@@ -1,8 +1,11 @@
 //! Reads several captures packet by packet, for the commands that count, draw or follow packets.
 
 use super::capture::{CapturedDatagram, SkippedFrames};
-use super::dump::{CaptureInput, Filter, Host, Merge, Selection};
+use super::copies::{HeldDatagram, WholeCopies};
+use super::dump::{CaptureInput, Filter, Host, Selection};
+use super::explain::is_step;
 use super::outline::{FoundPart, Outline, Part, parts};
+use super::text::CUT_ADVICE;
 use super::wholes::Wholes;
 use wire::Packet;
 
@@ -45,31 +48,31 @@ impl<'a> Sighting<'a> {
 }
 
 /// Finds the packets in one datagram after another.
-pub struct Sightings<'a> {
+pub struct Sightings<'a, 'b> {
+    pub copies: WholeCopies<'b>,
     selection: Selection<'a>,
     wholes: Wholes,
     /// The time of the first datagram.
     start_ns: Option<i64>,
+    /// What it has said of packets that cannot be read. It says each sentence once.
+    pub warnings: Vec<&'static str>,
 }
 
-impl<'a> Sightings<'a> {
-    pub fn new(filter: &'a Filter) -> Sightings<'a> {
-        Sightings { selection: Selection::new(filter), wholes: Wholes::default(), start_ns: None }
+impl<'a, 'b> Sightings<'a, 'b> {
+    pub fn new(inputs: Vec<CaptureInput<'b>>, filter: &'a Filter) -> Sightings<'a, 'b> {
+        let (copies, selection) = (WholeCopies::new(inputs), Selection::new(filter));
+        Sightings { copies, selection, wholes: Wholes::default(), start_ns: None, warnings: Vec::new() }
     }
 
-    /// Calls `see` for every packet of a datagram.
-    pub fn find(
-        &mut self,
-        file: usize,
-        datagram: &CapturedDatagram,
-        ended: &[usize],
-        mut see: impl FnMut(Sighting),
-    ) {
+    /// Calls `see` for every packet of the next datagram. Returns false if no input has one now.
+    pub fn read(&mut self, host: &mut dyn Host, mut see: impl FnMut(Sighting)) -> bool {
+        let Some(HeldDatagram { datagram, file, ended, .. }) = self.copies.poll(host) else { return false };
+        let ended = &self.copies.merge.ended[..ended];
         let start = *self.start_ns.get_or_insert(datagram.time_ns);
         let time_ns = i128::from(datagram.time_ns) - i128::from(start);
         let in_time = self.selection.filter.wants_time(time_ns);
         let mut comment = datagram.note.comment.as_deref();
-        for FoundPart { part, bytes, is_bundled } in parts(datagram) {
+        for FoundPart { part, bytes, is_bundled } in parts(&datagram) {
             let wanted = in_time && self.selection.select(&part);
             let outline = match part {
                 Part::Packet(_) => Outline::of(bytes),
@@ -80,7 +83,13 @@ impl<'a> Sightings<'a> {
             let whole = if let Part::Packet(packet) = &part { self.wholes.complete(packet) } else { None };
             // A packet that nobody will look at must not take the comment.
             let comment = if wanted || outline.is_some() { comment.take() } else { None };
-            let whole = whole.as_deref();
+            let (whole, datagram) = (whole.as_deref(), &datagram);
+            if let Some(warning) = warning(&part, wanted || self.selection.has_doubts())
+                && !self.warnings.contains(&warning)
+            {
+                self.warnings.push(warning);
+                host.warn(warning);
+            }
             see(Sighting {
                 file,
                 ended,
@@ -94,6 +103,8 @@ impl<'a> Sightings<'a> {
                 whole,
             });
         }
+        self.copies.merge.reuse(datagram);
+        true
     }
 }
 
@@ -105,23 +116,27 @@ pub fn each(
     host: &mut dyn Host,
     mut see: impl FnMut(Sighting),
 ) -> SkippedFrames {
-    let (mut sightings, mut sealed) = (Sightings::new(filter), 0);
-    let mut merge = Merge::new(inputs);
-    while let Some((file, datagram)) = merge.next(host) {
-        sightings.find(file, &datagram, &merge.ended, |sighting| {
-            sealed += u64::from(sighting.wanted && sighting.part.lacks_key());
-            if sighting.wanted || sighting.outline.is_some() {
-                see(sighting);
-            }
-        });
-        merge.reuse(datagram);
+    let mut sightings = Sightings::new(inputs, filter);
+    let mut see_if_useful = |sighting: Sighting| {
+        if sighting.wanted || sighting.outline.is_some() {
+            see(sighting);
+        }
+    };
+    while sightings.read(host, &mut see_if_useful) || sightings.copies.merge.wait(host) {}
+    sightings.copies.merge.skipped()
+}
+
+/// Why a packet may hide a step, and the remedy.
+fn warning(part: &Part, may_be_wanted: bool) -> Option<&'static str> {
+    match part {
+        Part::Malformed(_) => {
+            Some("malformed packets are left out; wire dump --malformed shows what is wrong with them")
+        }
+        _ if !may_be_wanted => None,
+        _ if part.lacks_key() => {
+            Some("sealed packets cannot be read; --key FILE is missing, or names the key of another cluster")
+        }
+        Part::Cut((_, outline)) if outline.is_none_or(|outline| is_step(outline.kind)) => Some(CUT_ADVICE),
+        _ => None,
     }
-    if sealed > 0 {
-        host.warn(&format!(
-            "the result lacks the content of {sealed} of the packets, which are sealed; open them with \
-             --key FILE"
-        ));
-    }
-    sightings.selection.report(host);
-    merge.skipped()
 }

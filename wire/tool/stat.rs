@@ -19,7 +19,7 @@ use crate::explain::{Detail, ElectionVerb, Event, Interpreter, Step};
 use crate::facts::decided_until;
 use crate::outline::Part;
 use crate::sighting::Sighting;
-use counts::PacketCounts;
+use counts::{Load, PacketCounts};
 use hops::Hops;
 use timeline::Timeline;
 use wire::{Ballot, Kind};
@@ -28,6 +28,7 @@ use wire::{Ballot, Kind};
 const LEADERS_MAX: usize = 100;
 
 /// All that was counted.
+#[derive(Default)]
 pub struct Stat {
     files: Vec<String>,
     counts: PacketCounts,
@@ -45,6 +46,8 @@ pub struct Stat {
     malformed: u64,
     /// Packets that the capture cut within their header.
     cut_short: u64,
+    /// Packets that cannot be read without a key.
+    sealed: u64,
     frames: SkippedFrames,
 }
 
@@ -58,21 +61,7 @@ struct Leads {
 /// Counts the packets of the inputs that the filter accepts.
 pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> Stat {
     let files: Vec<String> = inputs.iter().map(|input| input.name.clone()).collect();
-    let mut stat = Stat {
-        counts: PacketCounts::new(files.len()),
-        files,
-        hops: Hops::default(),
-        quorum: 0,
-        packets: Timeline::default(),
-        values: Timeline::default(),
-        leaders: Vec::new(),
-        leader_changes: 0,
-        span_ns: None,
-        decided_until: 0,
-        malformed: 0,
-        cut_short: 0,
-        frames: SkippedFrames::default(),
-    };
+    let mut stat = Stat { counts: PacketCounts::new(files.len()), files, ..Stat::default() };
     let (mut interpreter, mut events) = (Interpreter::new(&inputs, filter, Detail::Counts), Vec::new());
     stat.frames = crate::sighting::each(inputs, filter, host, |sighting| {
         interpreter.see(&sighting, &mut events);
@@ -107,6 +96,7 @@ impl Stat {
             }
         }
         let Some(row) = self.counts.see(sighting, outline) else { return };
+        self.sealed += u64::from(sighting.part.lacks_key());
         row.repeats += u64::from(is_repeat);
         if interpreter.is_comparison() {
             row.compared += 1;
@@ -117,8 +107,9 @@ impl Stat {
         self.packets.add(time_ns, 1);
         self.values.add(time_ns, self.hops.values - values_before);
         if let Some((_, Some(packet))) = sighting.message() {
-            row.carry(&packet);
-            self.hops.measure(&packet, events);
+            let load = Load::of(&packet);
+            row.load.add(load);
+            self.hops.measure(packet.kind, load, events);
             self.decided_until = self.decided_until.max(decided_until(&packet));
         }
     }

@@ -11,15 +11,17 @@ mod times;
 use crate::dump::{CaptureInput, Filter, Host, InstanceFilter};
 use crate::explain::{Detail, Event, Interpreter, Lines, Step};
 use crate::facts::EntryId;
-use crate::outline::{Front, Part};
+use crate::outline::Front;
 use crate::sighting::{self, Sighting};
-use crate::text::{TextBuffer, cut_advice};
+use crate::text::TextBuffer;
 use std::collections::{BTreeMap, BTreeSet};
 use times::StepTimes;
 use wire::{Body, Entry, Kind, Range};
 
 /// How many entries a value can span: it has at most 1 MiB, and entries are larger than 256 bytes.
 const PIECES: u64 = 4096;
+/// How many earlier starts of a client are named.
+const STARTS_SHOWN: usize = 5;
 
 /// What a story is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,7 +30,7 @@ pub enum Subject {
     Instance(u64),
     /// The value that begins in this entry of a client.
     Value {
-        /// The id of the client. All its sessions count.
+        /// The id of the client. The latest of its starts that has such an entry counts.
         client: u16,
         /// The number of the entry in its session, from 0.
         number: u64,
@@ -40,6 +42,10 @@ pub enum Subject {
 pub struct StoryScope {
     instances: BTreeSet<u64>,
     entries: BTreeSet<EntryId>,
+    /// For each earlier start of the client: the first instance that has its entry of the same number.
+    earlier_starts: Vec<Option<u64>>,
+    /// Some packets cannot be read without a key.
+    is_sealed: bool,
 }
 
 /// Reads the captures for the first time.
@@ -59,11 +65,11 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
             instances.extend(instance);
         }
     };
-    let frames = sighting::each(inputs, &Filter::default(), host, |sighting| {
-        let is_cut = matches!(sighting.part, Part::Cut((_, Some(_))));
+    sighting::each(inputs, &Filter::default(), host, |sighting| {
+        found.is_sealed |= sighting.part.lacks_key();
         let Some((outline, packet)) = sighting.message() else { return };
         let Some(packet) = packet else {
-            if is_cut && let Front::Submit { session, number } = outline.front {
+            if let Front::Submit { session, number } = outline.front {
                 piece((outline.sender.id, session, number), None, None);
             }
             return;
@@ -87,23 +93,19 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
             _ => {}
         }
     });
-    if frames.truncated > 0 {
-        host.warn(&cut_advice());
-    }
     match subject {
         Subject::Instance(instance) => drop(found.instances.insert(instance)),
         Subject::Value { client, number } => {
-            let starts: BTreeSet<u64> =
-                pieces.keys().filter(|(_, _, first)| *first == number).map(|(_, start, _)| *start).collect();
-            for start in starts {
-                // Up to the entry in which the value ends, or the first that the captures lack.
-                for next in number.. {
-                    let Some((instances, ends)) = pieces.get(&(client, start, next)) else { break };
-                    found.entries.insert((client, start, next));
-                    found.instances.extend(instances);
-                    if *ends {
-                        break;
-                    }
+            let mut starts = pieces.iter().filter(|(id, _)| id.2 == number);
+            let Some((&(_, start, _), _)) = starts.next_back() else { return found };
+            found.earlier_starts = starts.map(|(_, (instances, _))| instances.first().copied()).collect();
+            // Up to the entry in which the value ends, or the first that the captures lack.
+            for next in number.. {
+                let Some((instances, ends)) = pieces.get(&(client, start, next)) else { break };
+                found.entries.insert((client, start, next));
+                found.instances.extend(instances);
+                if *ends {
+                    break;
                 }
             }
         }
@@ -132,12 +134,12 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
     });
     print(&mut lines, 0);
     if !times.is_about_subject {
-        return match subject {
-            Subject::Instance(instance) => format!("nothing about instance {instance} is in the capture\n"),
-            Subject::Value { client, number } => {
-                format!("nothing about entry {number} of client {client} is in the capture\n")
-            }
+        let subject = match subject {
+            Subject::Instance(instance) => format!("instance {instance}"),
+            Subject::Value { client, number } => format!("entry {number} of client {client}"),
         };
+        let cause = if found.is_sealed { "can be read without --key FILE" } else { "is in the capture" };
+        return format!("nothing about {subject} {cause}\n");
     }
     writeln!(text);
     found.write_places(&mut text, subject);
@@ -189,11 +191,18 @@ impl StoryScope {
             (Some((first, last)), count) => format!("in {count} instances, from {first} to {last}"),
         };
         writeln!(to, "Client {client}, entry {number}: {place}");
-        let starts: BTreeSet<u64> = self.entries.iter().map(|(_, start, _)| *start).collect();
-        if starts.len() > 1 {
-            writeln!(to, "Client {client} was started {} times: each start numbers anew", starts.len());
-        } else if self.entries.len() > 1 {
+        if self.entries.len() > 1 {
             writeln!(to, "Its last value goes on: it takes {} entries", self.entries.len());
+        }
+        if !self.earlier_starts.is_empty() {
+            let starts = self.earlier_starts.len() + 1;
+            writeln!(
+                to,
+                "This is the latest of {starts} starts of the client, and each numbers its entries anew."
+            );
+        }
+        for instance in self.earlier_starts.iter().rev().flatten().take(STARTS_SHOWN) {
+            writeln!(to, "--instance {instance} shows that entry of an earlier start.");
         }
     }
 }

@@ -2,13 +2,9 @@
 
 use std::fmt::{self, Write};
 
-/// The remedy for packets that a capture has cut.
-pub const RECORD_WHOLE: &str = "record them whole (tcpdump -s 0, --trace-snap 0)";
-
 /// What a command says of a capture that has cut packets.
-pub fn cut_advice() -> String {
-    format!("the capture has cut long packets, with their values; {RECORD_WHOLE}")
-}
+pub const CUT_ADVICE: &str =
+    "the capture has cut long packets, with their values; record them whole (tcpdump -s 0, --trace-snap 0)";
 
 /// Text that is printed when it is complete. `write!` into it cannot fail, so there is no error to
 /// handle.
@@ -17,8 +13,39 @@ pub struct TextBuffer(pub String);
 
 impl TextBuffer {
     pub fn write_fmt(&mut self, text: fmt::Arguments) {
-        self.0.write_fmt(text).expect("a string takes it");
+        push(&mut self.0, text);
     }
+}
+
+/// Appends to a text.
+pub fn push(to: &mut String, what: fmt::Arguments) {
+    to.write_fmt(what).expect("a string takes it");
+}
+
+/// The ending of a noun that follows this number.
+pub fn plural(count: u64) -> &'static str {
+    if count == 1 { "" } else { "s" }
+}
+
+/// Text from a capture, with a dot for everything that is not printable ASCII.
+pub fn printable(text: impl Iterator<Item = char>) -> String {
+    text.map(|character| if matches!(character, ' '..='~') { character } else { '.' }).collect()
+}
+
+/// A duration with three significant digits, in a suitable unit.
+pub fn short(ns: i128) -> String {
+    let (value, unit) = match ns.unsigned_abs() {
+        0..1_000 => return format!("{ns} ns"),
+        1_000..1_000_000 => (ns as f64 / 1e3, "\u{b5}s"),
+        1_000_000..1_000_000_000 => (ns as f64 / 1e6, "ms"),
+        _ => (ns as f64 / 1e9, "s"),
+    };
+    let decimals = match value {
+        100.0.. => 0,
+        10.0.. => 1,
+        _ => 2,
+    };
+    format!("{value:.decimals$} {unit}")
 }
 
 /// A difference of two times in ns. It prints as seconds, cut to the microsecond.

@@ -14,7 +14,7 @@ pub enum Novelty {
 
 /// The numbers of one sender in one capture. A later incarnation begins anew.
 pub struct SequenceWindow {
-    incarnation: u64,
+    pub incarnation: u64,
     bits: Box<[u64]>,
     /// The lowest and the highest number of this incarnation.
     span: Option<(u64, u64)>,

@@ -89,6 +89,8 @@ fn count_drops(line: &str, dropped: &mut BTreeMap<Loss, Drops>) {
         "2b" if packet.contains(" [] ") => return,
         "2b" => "accepted",
         "nack" => "refuse",
+        // A client's question for its session is no step.
+        "submit" if packet.ends_with(" #0 0 B") => return,
         "submit" => "submit",
         "catch-up" | "fetch" | "value" => "repair",
         _ => return,
@@ -154,6 +156,28 @@ fn assert_causes_come_first(seed: u64, text: &str) {
     }
 }
 
+/// Checks that each step of a ballot stands below the step before it, and that no process acts below its end.
+fn assert_elections_are_in_order(seed: u64, text: &str) {
+    let (mut above, mut ended) = (BTreeSet::new(), BTreeSet::new());
+    let chain = [("prepare", ""), ("promise", "prepare"), ("leads", "promise"), ("accept", "leads")];
+    for line in text.lines().filter(|line| !line.contains(" lost      ") && !line.contains(" is joining")) {
+        let senders = line.split_whitespace().skip(1).take_while(|word| word.starts_with(char::is_uppercase));
+        for sender in senders {
+            assert!(!ended.contains(sender), "seed {seed}, {sender} has ended above: {line}");
+            ended.extend(line.contains(" ends      ").then_some(sender));
+        }
+        for (verb, cause) in chain {
+            let Some((_, rest)) = line.split_once(&format!(" {verb:<10}")) else { continue };
+            let ballot = rest.split("ballot ").nth(1).and_then(|rest| rest.split([',', ':', ' ']).next());
+            assert!(
+                cause.is_empty() || above.contains(&(cause, ballot)),
+                "seed {seed}, no {cause} above: {line}"
+            );
+            above.insert((verb, ballot));
+        }
+    }
+}
+
 /// Checks that no line decides more values than the lines above it have submitted.
 fn assert_submits_come_first(seed: u64, text: &str, run: &SimulatedRun) {
     let log = run.world.checker().current();
@@ -192,6 +216,7 @@ fn no_step_precedes_its_cause_and_the_losses_and_decisions_are_those_of_the_simu
             continue; // two logs were founded at once
         }
         assert_causes_come_first(seed, &text);
+        assert_elections_are_in_order(seed, &text);
         assert_submits_come_first(seed, &text, &run);
         for (line, (instances, values)) in text.lines().filter_map(|line| Some((line, decision(line)?))) {
             let line = format!("seed {seed}: {line}");
@@ -202,8 +227,8 @@ fn no_step_precedes_its_cause_and_the_losses_and_decisions_are_those_of_the_simu
         for loss in named.keys().chain(dropped.keys()) {
             let count = named.get(loss).copied().unwrap_or(0);
             let drops = dropped.get(loss).copied().unwrap_or_default();
-            // The traces of P1 and of the clients end early. A client's question for its session is no step.
-            let is_covered = loss.2 != "P1" && !loss.2.starts_with('C') && loss.0 != "submit";
+            // The traces of P1 and of the clients end early.
+            let is_covered = loss.2 != "P1" && !loss.2.starts_with('C');
             if count > drops.in_network + drops.at_full_buffer || is_covered && count < drops.in_network {
                 wrong.insert(format!("{loss:?}: {count} named, {drops:?}"));
             }

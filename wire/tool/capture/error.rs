@@ -1,6 +1,7 @@
 //! Explains why a capture cannot be read, and what to do about it.
 
 use super::LinkType;
+use crate::text::printable;
 use std::fmt;
 use std::io;
 
@@ -66,7 +67,7 @@ impl fmt::Display for CaptureError {
                 write!(
                     f,
                     " (\"{}\"). Accepted are pcap and pcapng, as tcpdump -w and tshark -w write them",
-                    Text(shown)
+                    printable(shown.iter().map(|byte| char::from(*byte)))
                 )?;
                 hint(first).map_or(Ok(()), |hint| write!(f, ". {hint}"))
             }
@@ -129,14 +130,4 @@ fn is_text(first: &[u8]) -> bool {
         Err(_) => return false,
     };
     !whole.is_empty() && whole.chars().all(|character| !character.is_control() || character.is_whitespace())
-}
-
-/// Prints bytes as text, with a dot for everything that is not printable ASCII.
-struct Text<'a>(&'a [u8]);
-
-impl fmt::Display for Text<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let printable = |byte: u8| if byte == b' ' || byte.is_ascii_graphic() { byte.into() } else { '.' };
-        self.0.iter().try_for_each(|byte| write!(f, "{}", printable(*byte)))
-    }
 }

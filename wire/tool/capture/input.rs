@@ -204,18 +204,4 @@ mod tests {
         assert_eq!(input.record_at(), 60);
         assert_eq!(input.take(ROOM).expect("it is there"), &file[60..60 + ROOM]);
     }
-
-    #[test]
-    fn what_is_passed_over_need_not_be_there_at_once() {
-        let file = [0; 100];
-        let mut input = RecordReader::new(Growing(&file[..30]));
-        assert!(input.begin_record().expect("it is there"));
-        input.take(10).expect("it is there");
-        assert!(matches!(input.skip(60), Err(CaptureError::Io(_))));
-        input.rewind();
-        assert!(matches!(input.begin_record(), Err(CaptureError::Io(_))));
-        input.reader().0 = &file[30..];
-        assert!(input.begin_record().expect("it is there"));
-        assert_eq!(input.record_at(), 70);
-    }
 }

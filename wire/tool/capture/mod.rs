@@ -205,8 +205,9 @@ struct Record<'a> {
 }
 
 /// The byte order of the numbers in a file.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum ByteOrder {
+    #[default]
     Little,
     Big,
 }
@@ -217,27 +218,24 @@ impl ByteOrder {
     /// # Panics
     /// If `bytes` is too short. The same holds for `u32` and `i64`.
     fn u16(self, bytes: &[u8], at: usize) -> u16 {
-        self.pick(field(bytes, at), u16::from_le_bytes, u16::from_be_bytes)
+        u16::from_le_bytes(self.little(bytes, at))
     }
 
     fn u32(self, bytes: &[u8], at: usize) -> u32 {
-        self.pick(field(bytes, at), u32::from_le_bytes, u32::from_be_bytes)
+        u32::from_le_bytes(self.little(bytes, at))
     }
 
     fn i64(self, bytes: &[u8], at: usize) -> i64 {
-        self.pick(field(bytes, at), i64::from_le_bytes, i64::from_be_bytes)
+        i64::from_le_bytes(self.little(bytes, at))
     }
 
-    fn pick<const N: usize, T>(self, field: [u8; N], little: fn([u8; N]) -> T, big: fn([u8; N]) -> T) -> T {
-        match self {
-            ByteOrder::Little => little(field),
-            ByteOrder::Big => big(field),
+    /// The field at offset `at`, with its lowest byte first. The same reordering turns it back.
+    fn little<const N: usize>(self, bytes: &[u8], at: usize) -> [u8; N] {
+        let mut field = [0; N];
+        field.copy_from_slice(&bytes[at..at + N]);
+        if self == ByteOrder::Big {
+            field.reverse();
         }
+        field
     }
-}
-
-fn field<const N: usize>(bytes: &[u8], at: usize) -> [u8; N] {
-    let mut field = [0; N];
-    field.copy_from_slice(&bytes[at..at + N]);
-    field
 }

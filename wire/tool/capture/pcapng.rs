@@ -29,6 +29,7 @@ const NAME_MAX: usize = 32;
 const COMMENT_MAX: usize = 1000;
 
 /// A pcapng file.
+#[derive(Default)]
 pub struct PcapNg {
     order: ByteOrder,
     /// The interfaces of the current section.
@@ -40,19 +41,6 @@ pub struct PcapNg {
     /// Comments on statistics since the last packet. The next packet gets them.
     remark: Option<String>,
     pub gaps: CaptureGaps,
-}
-
-impl Default for PcapNg {
-    fn default() -> PcapNg {
-        PcapNg {
-            order: ByteOrder::Little,
-            interfaces: Vec::new(),
-            time_ns: 0,
-            of_process: false,
-            remark: None,
-            gaps: CaptureGaps::default(),
-        }
-    }
 }
 
 impl PcapNg {
@@ -105,19 +93,15 @@ impl PcapNg {
         length: usize,
     ) -> Result<&'a [u8], CaptureError> {
         let at = input.record_at();
+        let damaged = |what| CaptureError::Damaged { at, what };
         if length > RECORD_MAX {
-            return Err(CaptureError::Damaged { at, what: super::too_long("a block", length) });
+            return Err(damaged(super::too_long("a block", length)));
         }
         let block = input.take(length)?;
         let (content, back) = block.split_at(length - BACK);
-        self.check_back(back, length).map_err(|what| CaptureError::Damaged { at, what })?;
-        Ok(&content[FRONT..])
-    }
-
-    fn check_back(&self, back: &[u8], length: usize) -> Result<(), String> {
         match self.order.u32(back, 0) as usize {
-            again if again == length => Ok(()),
-            again => Err(format!("a block of {length} bytes that ends as one of {again}")),
+            again if again == length => Ok(&content[FRONT..]),
+            again => Err(damaged(format!("a block of {length} bytes that ends as one of {again}"))),
         }
     }
 
@@ -269,7 +253,7 @@ impl CapturedInterface {
             0 => usize::MAX,
             length => length as usize,
         };
-        let (mut clock, mut name) = (InterfaceClock::default(), None);
+        let (mut clock, mut name) = (InterfaceClock { resolution: 6, offset_s: 0 }, None);
         for (code, value) in options(order, &content[8..]) {
             match (code, value) {
                 (option::INTERFACE_NAME, _) => name = Some(lossy(value, NAME_MAX).into()),
@@ -288,12 +272,6 @@ struct InterfaceClock {
     resolution: u8,
     /// Seconds to add to all times (option `if_tsoffset`).
     offset_s: i64,
-}
-
-impl Default for InterfaceClock {
-    fn default() -> InterfaceClock {
-        InterfaceClock { resolution: 6, offset_s: 0 }
-    }
 }
 
 impl InterfaceClock {

@@ -2,34 +2,80 @@
 
 pub mod run;
 
-use super::{ByteOrder, LinkType};
+use super::{ByteOrder, Capture, CaptureError, CaptureGaps, CapturedDatagram, LinkType};
+use crate::dump::{CaptureInput, DumpOptions, Host, Output, dump};
 use etherparse::PacketBuilder;
-use wire::{Bundle, Hello, Layout, PACKET_MAX, ProcessId, Role, Stamp};
+use wire::pcapng::{Direction, Passage, interface, section};
+use wire::{Bundle, FixedBody, Hello, Kind, Layout, PACKET_MAX, ProcessId, Role, Stamp};
 
 pub const SOURCE: &str = "127.0.0.1:5000";
 pub const DESTINATION: &str = "239.0.0.1:7000";
 
+/// A host that keeps its warnings, and never waits. An input that cannot be read fails the test.
+#[derive(Default)]
+pub struct Heard {
+    pub warnings: Vec<String>,
+    /// Collects the errors instead, if the test expects some.
+    pub errors: Option<Vec<CaptureError>>,
+}
+
+impl Host for Heard {
+    fn failed(&mut self, name: &str, error: CaptureError) {
+        self.errors.as_mut().unwrap_or_else(|| panic!("{name}: {error}")).push(error);
+    }
+
+    fn note_gaps(&mut self, _: &str, gaps: CaptureGaps) {
+        self.warn(&gaps.to_string());
+    }
+
+    fn warn(&mut self, sentence: &str) {
+        self.warnings.push(sentence.into());
+    }
+
+    fn wait(&mut self) -> bool {
+        false
+    }
+}
+
+pub fn inputs<F: AsRef<[u8]>>(files: &[F]) -> Vec<CaptureInput<'_>> {
+    let captures = files.iter().map(|file| Box::new(Capture::new(file.as_ref())));
+    captures.map(|stream| CaptureInput { name: "a".into(), stream }).collect()
+}
+
+/// The lines of `wire dump`, and its summary.
+pub fn dumped(inputs: Vec<CaptureInput>, options: &DumpOptions, host: &mut Heard) -> (String, String) {
+    let mut text = Vec::new();
+    let (summary, written) = dump(inputs, options, &Output::new(&mut text), host);
+    written.expect("a vector takes it");
+    (String::from_utf8(text).expect("lines are text"), summary.to_string())
+}
+
+pub fn encoded(sender: ProcessId, stamp: Stamp, body: &impl FixedBody, tail: &[&[u8]]) -> Vec<u8> {
+    let (mut buffer, layout) =
+        ([0; PACKET_MAX], Layout { packet: PACKET_MAX, cluster: 0xC1C2_C3C4, trailer: 0 });
+    let length = wire::encode(&mut buffer, layout, sender, stamp, body, tail);
+    buffer[..length].to_vec()
+}
+
 /// A packet of ours with this sequence number, 48 bytes.
 pub fn packet(sequence: u64) -> Vec<u8> {
-    let mut buffer = [0; PACKET_MAX];
-    let layout = Layout { packet: 1472, cluster: 0xC1C2_C3C4, trailer: 0 };
     let sender = ProcessId { role: Role::Acceptor, id: 2, incarnation: 1 };
-    let hello = Hello { answered: sequence.into() };
-    let length =
-        wire::encode(&mut buffer, layout, sender, Stamp { sequence, ..Stamp::default() }, &hello, &[]);
-    buffer[..length].to_vec()
+    encoded(sender, Stamp { sequence, ..Stamp::default() }, &Hello { answered: sequence.into() }, &[])
+}
+
+/// A packet whose tag does not match.
+pub fn damaged() -> Vec<u8> {
+    let mut packet = packet(2);
+    packet[45] ^= 1;
+    packet
 }
 
 /// A bundle of proposer 9 with these packets, which are for a proposer.
 pub fn bundle(packets: &[&[u8]]) -> Vec<u8> {
-    let mut buffer = [0; PACKET_MAX];
-    let layout = Layout { packet: PACKET_MAX, cluster: 0xC1C2_C3C4, trailer: 0 };
     let sender = ProcessId { role: Role::Proposer, id: 9, incarnation: 1 };
     let receivers = [Bundle::bit(Role::Proposer)];
     let tail: Vec<&[u8]> = packets.iter().flat_map(|packet| [&receivers[..], packet]).collect();
-    let body = Bundle { count: (packets.len() as u16).into() };
-    let length = wire::encode(&mut buffer, layout, sender, Stamp::default(), &body, &tail);
-    buffer[..length].to_vec()
+    encoded(sender, Stamp::default(), &Bundle { count: (packets.len() as u16).into() }, &tail)
 }
 
 /// The packets in a golden file, each with the line that it prints.
@@ -37,11 +83,7 @@ pub fn golden(file: &str) -> Vec<(&str, Vec<u8>)> {
     let mut examples: Vec<(&str, Vec<u8>)> = Vec::new();
     for line in file.lines() {
         match (line.strip_prefix("    "), examples.last_mut()) {
-            (Some(hex), Some((_, bytes))) => {
-                bytes.extend(
-                    (0..hex.len()).step_by(2).map(|at| u8::from_str_radix(&hex[at..][..2], 16).unwrap()),
-                );
-            }
+            (Some(digits), Some((_, bytes))) => bytes.extend(hex::decode(digits).expect("it is hexadecimal")),
             _ => examples.push((line, Vec::new())),
         }
     }
@@ -51,6 +93,29 @@ pub fn golden(file: &str) -> Vec<(&str, Vec<u8>)> {
 /// One or more packets of every kind. A test of the codec keeps the file current.
 pub fn examples() -> Vec<Vec<u8>> {
     golden(include_str!("../../codec/packet/golden.txt")).into_iter().map(|(_, bytes)| bytes).collect()
+}
+
+pub fn example(kind: Kind) -> Vec<u8> {
+    examples().into_iter().find(|packet| packet[3] == kind as u8).expect("every kind has one")
+}
+
+/// A whole datagram from [`SOURCE`] to [`DESTINATION`].
+pub fn datagram(bytes: &[u8]) -> CapturedDatagram {
+    Capture::new(&pcap(&[on_ethernet(bytes)])[..]).next().expect("it is ours").expect("it is whole")
+}
+
+/// The beginning of this process's trace.
+pub fn trace(process: &str, snap: usize) -> Vec<u8> {
+    let mut file = Vec::new();
+    section(&mut file, "paxos 0.1.0");
+    interface(&mut file, process, "a process of a test", snap);
+    file
+}
+
+/// The way from [`SOURCE`] to [`DESTINATION`].
+pub fn passage(direction: Direction) -> Passage {
+    let [from, to] = [SOURCE, DESTINATION].map(|text| text.parse().expect("an address"));
+    Passage { time_ns: 2_000_000_000, from, to, direction }
 }
 
 /// An IP packet from [`SOURCE`] to [`DESTINATION`].
@@ -80,15 +145,16 @@ pub fn frame(link: LinkType, ip: &[u8]) -> Vec<u8> {
 
 /// A frame on Ethernet with one packet of ours.
 pub fn ethernet(sequence: u64) -> Vec<u8> {
-    frame(LinkType::ETHERNET, &udp(&packet(sequence)))
+    on_ethernet(&packet(sequence))
+}
+
+pub fn on_ethernet(payload: &[u8]) -> Vec<u8> {
+    frame(LinkType::ETHERNET, &udp(payload))
 }
 
 impl ByteOrder {
-    fn put<const N: usize>(self, to: &mut Vec<u8>, mut little: [u8; N]) {
-        if self == ByteOrder::Big {
-            little.reverse();
-        }
-        to.extend_from_slice(&little);
+    fn put<const N: usize>(self, to: &mut Vec<u8>, little: [u8; N]) {
+        to.extend(self.little::<N>(&little, 0));
     }
 }
 
@@ -253,6 +319,14 @@ pub fn pcapng() -> Vec<u8> {
 pub struct Numbers(pub u64);
 
 impl Numbers {
+    /// Overwrites up to four bytes, from this offset on.
+    pub fn damage(&mut self, packet: &mut [u8], from: usize) {
+        for _ in 0..self.below(5) {
+            packet[from + self.below(packet.len() - from)] =
+                [0, 1, 255, self.below(256) as u8][self.below(4)];
+        }
+    }
+
     pub fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 >> 12;
         self.0 ^= self.0 << 25;

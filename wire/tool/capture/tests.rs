@@ -3,18 +3,14 @@
 use super::samples::*;
 use super::*;
 use etherparse::PacketBuilder;
-use std::io::{self, Cursor};
+use std::io;
 use wire::Packet;
 
 const WHOLE: usize = usize::MAX;
 
 /// What a capture holds, and how it ends.
 fn read(file: &[u8]) -> (Vec<CapturedDatagram>, SkippedFrames, Result<(), CaptureError>) {
-    read_from(file)
-}
-
-fn read_from(input: impl Read) -> (Vec<CapturedDatagram>, SkippedFrames, Result<(), CaptureError>) {
-    let mut capture = Capture::new(input);
+    let mut capture = Capture::new(file);
     let mut datagrams = Vec::new();
     let mut result = Ok(());
     for next in capture.by_ref() {
@@ -51,13 +47,6 @@ fn every_supported_link_type_leads_to_the_datagram() {
         let file = file.record((1, 2), &frame(link, &udp(&packet(7))), WHOLE);
         assert_eq!(sequences_and_times(&file.bytes), [(7, 1_000_002)], "{link}");
     }
-}
-
-#[test]
-fn bsd_loopback_is_read_in_both_byte_orders() {
-    let file = PcapFile::new(ByteOrder::Little, PcapFile::US, LinkType::NULL);
-    let file = file.record((0, 0), &frame(LinkType::LOOP, &udp(&packet(7))), WHOLE);
-    assert_eq!(sequences_and_times(&file.bytes), [(7, 0)]);
 }
 
 #[test]
@@ -134,34 +123,17 @@ fn a_simple_packet_is_as_long_as_the_snap_length_allows() {
 }
 
 #[test]
-fn how_the_reader_cuts_the_file_into_reads_does_not_matter() {
-    struct Drip<'a>(Cursor<&'a [u8]>, usize);
-    impl Read for Drip<'_> {
-        fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-            self.1 += 1;
-            if self.1.is_multiple_of(3) {
-                return Err(io::ErrorKind::Interrupted.into());
-            }
-            let one = buffer.len().min(1);
-            self.0.read(&mut buffer[..one])
-        }
-    }
-    for file in [pcapng(), pcap(&[ethernet(1), ethernet(2)])] {
-        assert_eq!(read_from(Drip(Cursor::new(&file), 0)).0, read(&file).0);
-    }
-}
-
-#[test]
-fn a_file_that_grows_gives_each_datagram_as_soon_as_it_is_whole() {
-    /// Says that it would have to wait, before every byte.
-    struct Growing<'a>(Cursor<&'a [u8]>, bool);
+fn a_file_that_grows_or_is_interrupted_gives_each_datagram_as_soon_as_it_is_whole() {
+    /// Before every byte it is interrupted, and says that it would have to wait.
+    struct Growing<'a>(&'a [u8], usize);
     impl Read for Growing<'_> {
         fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-            self.1 = !self.1;
-            if self.1 {
-                return Err(io::ErrorKind::WouldBlock.into());
+            self.1 += 1;
+            match self.1 % 3 {
+                1 => Err(io::ErrorKind::Interrupted.into()),
+                2 => Err(io::ErrorKind::WouldBlock.into()),
+                _ => self.0.read(&mut buffer[..1]),
             }
-            self.0.read(&mut buffer[..1])
         }
     }
     let long = PcapNgFile::new()
@@ -170,15 +142,9 @@ fn a_file_that_grows_gives_each_datagram_as_soon_as_it_is_whole() {
         .block(0xBAD, &vec![0; RECORD_MAX + 8])
         .enhanced(0, 5, &ethernet(7), WHOLE);
     for file in [pcapng(), pcap(&[ethernet(1), ethernet(2)]), long.bytes] {
-        let mut capture = Capture::new(Growing(Cursor::new(&file), false));
-        let mut datagrams = Vec::new();
-        loop {
-            match capture.next() {
-                Some(Ok(datagram)) => datagrams.push(datagram),
-                Some(Err(error)) => assert!(error.is_pending(), "{error}"),
-                None => break,
-            }
-        }
+        let mut capture = Capture::new(Growing(&file, 0));
+        let ready = capture.by_ref().filter(|next| !next.as_ref().is_err_and(CaptureError::is_pending));
+        let datagrams: Vec<_> = ready.map(|next| next.expect("it is whole")).collect();
         assert_eq!((datagrams, capture.skipped()), (read(&file).0, read(&file).1));
     }
 }

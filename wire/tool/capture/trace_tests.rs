@@ -1,26 +1,14 @@
 //! The tool reads back what the codec's trace writer writes.
 
-use crate::capture::samples::packet as sample;
+use crate::capture::samples::{packet as sample, passage, trace};
 use crate::capture::{Capture, Note, SkippedFrames};
 use wire::Packet;
 use wire::pcapng::*;
 
-fn passage(direction: Direction) -> Passage {
-    let address = |text: &str| text.parse().expect("an address");
-    let (from, to) = (address("127.0.0.1:5000"), address("239.0.0.1:7000"));
-    Passage { time_ns: 1_800_000_000_123_456_789, from, to, direction }
-}
-
-fn begun(snap: usize) -> Vec<u8> {
-    let mut file = Vec::new();
-    section(&mut file, "paxos 0.1.0");
-    interface(&mut file, "A2", "acceptor 2, incarnation 1", snap);
-    file
-}
-
 #[test]
 fn a_trace_is_read_back_with_process_direction_and_comments() {
-    let mut file = begun(0);
+    let mut file = trace("A2", 0);
+    let passage = |direction| Passage { time_ns: 1_800_000_000_123_456_789, ..passage(direction) };
     packet(&mut file, &passage(Direction::In), &sample(7), 0, "");
     packet(&mut file, &passage(Direction::Out), &sample(8), 0, "not sent: no route");
     statistics(&mut file, 1_800_000_000_123_456_790, 7, 3, "3 datagrams dropped");
@@ -54,7 +42,7 @@ fn a_trace_is_read_back_with_process_direction_and_comments() {
 
 #[test]
 fn a_trace_may_have_packets_of_both_versions_of_ip() {
-    let mut file = begun(64);
+    let mut file = trace("A2", 64);
     let address = |text: &str| text.parse().expect("an address");
     let (from, to) = (address("[fd00::1]:5000"), address("[ff15::1]:7000"));
     packet(&mut file, &Passage { from, to, ..passage(Direction::In) }, &sample(7), 64, "");
@@ -96,7 +84,7 @@ fn an_ipv6_datagram_has_the_checksum_of_its_whole_content() {
 
 #[test]
 fn packets_are_cut_after_so_many_bytes_and_say_so() {
-    let mut file = begun(64);
+    let mut file = trace("A2", 64);
     packet(&mut file, &passage(Direction::In), &sample(7), 64, "");
     packet(&mut file, &passage(Direction::In), &sample(7)[..40], 0, "");
     let read: Vec<_> = Capture::new(&file[..]).map(Result::unwrap).collect();

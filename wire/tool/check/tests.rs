@@ -8,13 +8,14 @@ mod starts;
 mod values;
 
 use super::*;
+use crate::capture::samples::run::{acknowledgement, vote, watermark};
+use crate::capture::samples::{datagram, encoded};
 use crate::capture::{Cause, Truncated};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use wire::{
-    Ack, AckRecord, Ballot, CHECKPOINT, Checkpoint, EntryHeader, FixedBody, FoundingMember, Hello, Join,
-    JoinAnswer, Layout, Nack, NewLog, Phase1a, Phase1b, Phase2a, Phase2b, ProcessId, Range, RangeRecord,
-    Repair, Role, Run, Stamp, Watermark, Witness, flags,
+    Ack, Ballot, CHECKPOINT, Checkpoint, EntryHeader, FixedBody, FoundingMember, Hello, Join, JoinAnswer,
+    Nack, NewLog, Phase1a, Phase1b, Phase2a, ProcessId, Range, RangeRecord, Repair, Role, Run, Stamp,
+    Witness, flags,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
@@ -39,7 +40,11 @@ struct Bench {
 impl Bench {
     /// Of one host, of a log that three acceptors found.
     fn new() -> Bench {
-        let mut bench = Bench::without_founding(Order::AsHappened);
+        Bench::founded(Order::AsHappened)
+    }
+
+    fn founded(order: Order) -> Bench {
+        let mut bench = Bench::without_founding(order);
         let members: Vec<FoundingMember> = [1, 2, 3].map(|id| FoundingMember::new(id, FIRST)).to_vec();
         bench.acceptor(1, &NewLog::new(FIRST), &[members.as_bytes()]);
         bench
@@ -54,29 +59,13 @@ impl Bench {
         }
     }
 
-    fn in_any_order() -> Bench {
-        let mut bench = Bench::without_founding(Order::Unknown);
-        let members: Vec<FoundingMember> = [1, 2, 3].map(|id| FoundingMember::new(id, FIRST)).to_vec();
-        bench.acceptor(1, &NewLog::new(FIRST), &[members.as_bytes()]);
-        bench
-    }
-
     /// A packet, and its bytes: it may come again.
     fn sends<B: FixedBody>(&mut self, sender: ProcessId, flags: u8, body: &B, tail: &[&[u8]]) -> Vec<u8> {
         let key = (sender.role as u8, sender.id, sender.incarnation);
         let sequence = self.sequences.entry(key).or_default();
         let stamp = Stamp { sequence: *sequence, log: LOG, flags };
         *sequence += 1;
-        let mut bytes = vec![0; 1472];
-        let length = wire::encode(
-            &mut bytes,
-            Layout { packet: 1472, cluster: 5, trailer: 0 },
-            sender,
-            stamp,
-            body,
-            tail,
-        );
-        bytes.truncate(length);
+        let bytes = encoded(sender, stamp, body, tail);
         self.captured(&bytes);
         bytes
     }
@@ -88,22 +77,11 @@ impl Bench {
 
     fn captured(&mut self, bytes: &[u8]) {
         self.frame += 1;
-        let sent = bytes.len();
-        let captured = sent.min(self.snap);
-        let cause = Cause::Capture;
-        self.checker.datagram(
-            0,
-            &CapturedDatagram {
-                time_ns: self.frame as i64 * 1_000_000,
-                frame: self.frame,
-                source: SocketAddr::from(([127, 0, 0, 1], 5000)),
-                destination: SocketAddr::from(([239, 0, 0, 1], 7000)),
-                bytes: bytes[..captured].to_vec(),
-                truncated: (captured < sent).then_some(Truncated { cause, captured, sent }),
-                note: Default::default(),
-                translated: Default::default(),
-            },
-        );
+        let (sent, captured) = (bytes.len(), bytes.len().min(self.snap));
+        let truncated = (captured < sent).then_some(Truncated { cause: Cause::Capture, captured, sent });
+        let (frame, time_ns) = (self.frame, self.frame as i64 * 1_000_000);
+        self.checker
+            .datagram(0, &CapturedDatagram { time_ns, frame, truncated, ..datagram(&bytes[..captured]) });
     }
 
     fn acceptor<B: FixedBody>(&mut self, id: u16, body: &B, tail: &[&[u8]]) -> Vec<u8> {
@@ -120,7 +98,7 @@ impl Bench {
 
     /// A vote in life [`FIRST`].
     fn votes(&mut self, id: u16, ballot: Ballot, ranges: &[(u64, u64)]) -> Vec<u8> {
-        self.votes_as((id, FIRST), [FIRST; 3].map(|life| life + 1), ballot, ranges)
+        self.votes_as((id, FIRST), [0; 3], ballot, ranges)
     }
 
     /// A vote in a life by one that knows these lives of the others.
@@ -133,24 +111,13 @@ impl Bench {
     ) -> Vec<u8> {
         let mut lives = others.map(U64::new);
         lives[usize::from(id) - 1] = life.into();
-        if others == [FIRST + 1; 3] {
-            // Lives of founders are different numbers; here it is enough that nobody's is over.
-            lives
-                .iter_mut()
-                .enumerate()
-                .filter(|(at, _)| *at + 1 != usize::from(id))
-                .for_each(|(_, l)| *l = 0.into());
-        }
         let records: Vec<RangeRecord> =
             ranges.iter().map(|(first, until)| RangeRecord::new(Range::new(*first, *until))).collect();
-        let body =
-            Phase2b { ballot: ballot.into(), life: life.into(), lives: 3.into(), ..Phase2b::new_zeroed() };
-        self.acceptor(id, &body, &[lives.as_bytes(), records.as_bytes()])
+        self.acceptor(id, &vote(ballot, life, 3), &[lives.as_bytes(), records.as_bytes()])
     }
 
     fn promises(&mut self, id: u16, ballot: Ballot, until: u64, runs: &[Run]) {
-        let lives = [0, 0, 0].map(U64::new);
-        let mut lives = lives;
+        let mut lives = [0, 0, 0].map(U64::new);
         lives[usize::from(id) - 1] = FIRST.into();
         let body = Phase1b {
             ballot: ballot.into(),
@@ -163,13 +130,17 @@ impl Bench {
         self.acceptor(id, &body, &[lives.as_bytes(), runs.as_bytes()]);
     }
 
-    fn decided(&mut self, id: u16, round: u64, until: u64) {
-        let body = Watermark {
-            ballot: ballot(round, id).into(),
-            decided_until: until.into(),
-            proposed_until: until.into(),
-        };
-        self.proposer(id, &body, &[]);
+    fn decided(&mut self, id: u16, round: u64, until: u64) -> Vec<u8> {
+        self.proposer(id, &watermark(ballot(round, id), until), &[])
+    }
+
+    /// Instance 0 has the vote of only A1, and all three acceptors are heard.
+    fn with_one_vote(order: Order) -> Bench {
+        let mut bench = Bench::founded(order);
+        bench.proposes(1, 1, 0, "a");
+        bench.votes(1, ballot(1, 1), &[(0, 1)]);
+        (2..=3).for_each(|id| drop(bench.votes(id, ballot(1, 1), &[])));
+        bench
     }
 
     /// Instance 0 has value "a" in ballot 1.P1, from all three.

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, IsTerminal, Read, Write};
 use std::path::{Path, PathBuf};
+use std::process::ExitCode;
 use wire::Keys;
 
 /// How many captures stay open, which lets them be rotated or removed meanwhile. macOS allows a process
@@ -30,10 +31,12 @@ impl Talk {
         Talk { quiet: true, ..Talk::default() }
     }
 
-    /// Says what the result lacks. Call it after printing the result, which would scroll it away.
-    pub fn report_omissions(&self) {
+    /// Says what the result lacks, and returns the exit status. Call it after printing the result, which would
+    /// scroll it away.
+    pub fn finish(&self) -> ExitCode {
         self.gaps.iter().for_each(|(name, gaps)| say(&format!("{name}: {gaps}")));
         self.warnings.iter().for_each(|sentence| say(sentence));
+        if self.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
     }
 
     pub fn fail(&mut self, what: &str) {

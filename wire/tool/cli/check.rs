@@ -88,7 +88,7 @@ fn judge(args: &CheckCapturesArgs) -> Result<ExitCode, String> {
     }
     let text = if args.json { report.json(&files) } else { report.text(&files) };
     super::print(&text)?;
-    talk.report_omissions();
+    talk.finish();
     Ok(match (report.is_fine(), talk.failed || report.packets == 0) {
         (false, _) => ExitCode::FAILURE,
         (true, true) => ExitCode::from(UNKNOWN),

@@ -11,7 +11,7 @@ use crate::dump::{
 };
 use crate::explain::{ExplainOptions, explain};
 use crate::live::Live;
-use crate::text::cut_advice;
+use crate::text::CUT_ADVICE;
 use clap::ColorChoice;
 use signal_hook::consts::SIGINT;
 use std::io::{self, Read, Write};
@@ -124,7 +124,6 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
         pause: if args.live.is_some() { Duration::ZERO } else { LOOK },
         talk: captures::Talk::default(),
         ended: Arc::default(),
-        output: &output,
     };
     if is_endless {
         // The second ^C ends the process even if it is blocked on its output.
@@ -184,15 +183,14 @@ pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
         Ok(()) => summary.iter().for_each(|sentence| say(sentence)),
         Err(_) => {}
     }
-    host.talk.report_omissions();
-    Ok(if host.talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(host.talk.finish())
 }
 
 /// The summary of a plain dump, and how to see more.
 fn sentences(summary: DumpSummary, format: DumpFormat) -> Vec<String> {
     let mut sentences = vec![summary.to_string()];
     if summary.frames.truncated > 0 {
-        sentences.push(cut_advice());
+        sentences.push(CUT_ADVICE.into());
     }
     if summary.packets > 0 && format == DumpFormat::Lines {
         sentences.push("--explain prints only the steps of Paxos, with the values and each decision".into());
@@ -227,17 +225,16 @@ fn capture_of<'a, W: Write>(input: impl Read + 'a, output: &'a Output<W>) -> Box
 }
 
 /// Waits for more data until ^C, for --follow and --live.
-struct Patient<'a, W> {
+struct Patient {
     /// Only a signal ends the dump, so the first gap of an input is reported at once.
     is_endless: bool,
     /// How long it waits. --live has waited already, and stamps each packet when it reads it.
     pause: Duration,
     talk: captures::Talk,
     ended: Arc<AtomicBool>,
-    output: &'a Output<W>,
 }
 
-impl<W: Write> Host for Patient<'_, W> {
+impl Host for Patient {
     fn failed(&mut self, name: &str, error: capture::CaptureError) {
         self.talk.failed(name, error);
     }
@@ -262,9 +259,8 @@ impl<W: Write> Host for Patient<'_, W> {
     }
 
     fn wait(&mut self) -> bool {
-        let written = self.output.flush();
         std::thread::sleep(self.pause);
-        written && !self.ended.load(Ordering::Relaxed)
+        !self.ended.load(Ordering::Relaxed)
     }
 }
 

@@ -3,7 +3,7 @@
 use super::captures::{CaptureArgs, Talk, name, say};
 use crate::dump::Filter;
 use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
-use crate::text::cut_advice;
+use crate::text::plural;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -103,16 +103,11 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
         }
     };
     say(&told(&summary, filtered));
-    if summary.frames.truncated > 0 {
-        say(&cut_advice());
-    }
-    talk.report_omissions();
-    Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(talk.finish())
 }
 
 /// The summary in one line.
 fn told(summary: &FlowSummary, filtered: bool) -> String {
-    let plural = |count| if count == 1 { "" } else { "s" };
     let (packets, events) = (summary.packets, summary.events);
     let mut told = format!("{packets} packet{} of {} processes", plural(packets), summary.processes);
     if (events as u64) < packets {

@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 ///
 /// It reads the file again and again. inotify would not notice what other hosts write to a network
 /// file system.
+#[derive(Default)]
 pub struct Followed {
     path: PathBuf,
     capture: Option<Capture<Growing>>,
@@ -25,13 +26,7 @@ pub struct Followed {
 
 impl Followed {
     pub fn new(path: PathBuf, ended: Arc<AtomicBool>) -> Followed {
-        Followed {
-            path,
-            capture: None,
-            skipped: SkippedFrames::default(),
-            gaps: CaptureGaps::default(),
-            ended,
-        }
+        Followed { path, ended, ..Followed::default() }
     }
 }
 

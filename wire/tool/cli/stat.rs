@@ -10,7 +10,7 @@ Each packet counts once, even if several captures, interfaces or receivers show 
 the captures, and the clocks of several hosts are taken to agree. A gap in the sequence numbers of a
 sender means that packets were lost on the way to the capture, or were not sent there.
 
-Memory is bounded: wire stat distinguishes 64 processes, and follows 4096 instances and 16384 entries at
+Memory is bounded: wire stat distinguishes 64 processes, and follows 4096 instances and 7000 entries at
 once.
 
 Examples:
@@ -42,6 +42,5 @@ pub fn run(args: StatArgs) -> Result<ExitCode, String> {
     }
     let counted = stat(inputs, &args.filter, &mut talk);
     super::print(&if args.json { json(&counted) } else { text(&counted) })?;
-    talk.report_omissions();
-    Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(talk.finish())
 }

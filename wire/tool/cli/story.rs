@@ -13,6 +13,7 @@ and the elections before its decision. At the end you see how long each step too
 The captures are read twice, so they must be files, not pipes or standard input. They do not show
 everything. A learner says how far it has delivered only in its reports. Traces of processes cut
 packets short unless --trace-snap is 0. Of a 2a that was cut, only the instance is known.
+Each start of a client numbers its entries anew, so --client follows the latest start.
 
 Examples:
   wire story run.pcap --instance 7
@@ -64,6 +65,5 @@ pub fn run(args: &StoryArgs) -> Result<ExitCode, String> {
     let (_, inputs) = args.captures.open(&mut silent)?;
     let text = tell(inputs, subject, &found, &mut silent);
     super::print(&text)?;
-    talk.report_omissions();
-    Ok(if talk.failed { ExitCode::FAILURE } else { ExitCode::SUCCESS })
+    Ok(talk.finish())
 }

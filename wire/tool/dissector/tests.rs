@@ -2,17 +2,15 @@
 
 use super::dissector;
 use crate::capture::LinkType;
-use crate::capture::samples::examples;
-use crate::capture::samples::{bundle, frame, packet, pcap, udp, udp_from};
-use crate::dump::walk::walk;
-use std::path::PathBuf;
+use crate::capture::samples::{bundle, example, examples, frame, packet, pcap, udp, udp_from};
+use crate::dump::walk::{number, walk};
 use std::process::{Command, Output};
-use std::sync::atomic::{AtomicUsize, Ordering};
-use wire::Packet;
+use tempfile::TempDir;
+use wire::{Kind, Packet};
 
 /// tshark with the dissector, in a directory of its own.
 struct Tshark {
-    directory: PathBuf,
+    directory: TempDir,
 }
 
 impl Tshark {
@@ -22,21 +20,18 @@ impl Tshark {
     }
 
     fn with_ip_packets(packets: impl Iterator<Item = Vec<u8>>) -> Tshark {
-        static COUNT: AtomicUsize = AtomicUsize::new(0);
-        let name = format!("wire-tshark-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
-        let directory = std::env::temp_dir().join(name);
-        std::fs::create_dir(&directory).expect("a directory for the test");
+        let directory = TempDir::new().expect("a directory for the test");
         let frames: Vec<_> = packets.map(|ip| frame(LinkType::ETHERNET, &ip)).collect();
-        std::fs::write(directory.join("run.pcap"), pcap(&frames)).expect("a capture for the test");
-        std::fs::write(directory.join("paxos.lua"), dissector()).expect("a dissector for the test");
+        std::fs::write(directory.path().join("run.pcap"), pcap(&frames)).expect("a capture for the test");
+        std::fs::write(directory.path().join("paxos.lua"), dissector()).expect("a dissector for the test");
         Tshark { directory }
     }
 
     /// What it prints; it must have nothing to complain of.
     fn run(&self, arguments: &[&str]) -> String {
         let Output { status, stdout, stderr } = Command::new("tshark")
-            .current_dir(&self.directory)
-            .env("HOME", &self.directory)
+            .current_dir(self.directory.path())
+            .env("HOME", self.directory.path())
             .env_remove("XDG_CONFIG_HOME")
             .args(["-X", "lua_script:paxos.lua", "-r", "run.pcap"])
             .args(arguments)
@@ -62,22 +57,15 @@ impl Tshark {
     }
 }
 
-impl Drop for Tshark {
-    fn drop(&mut self) {
-        let _ = std::fs::remove_dir_all(&self.directory);
-    }
-}
-
 /// The value of a field as PDML has it in `show`.
 fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
-    let number = || bytes.iter().fold(0u64, |number, byte| number << 8 | u64::from(*byte));
     let raw = || bytes.iter().map(|byte| format!("{byte:02x}")).collect::<Vec<_>>().join(":");
     match name {
         "magic" | "bytes" | "padding" | "conf" | "beyond" | "askers" | "reserved" | "host" | "problem"
         | "list" | "reason" | "service" => raw(),
-        "role" | "status" => number().to_string(),
+        "role" | "status" => number(bytes).to_string(),
         "flags" | "heard" | "blank" | "state" | "terms" | "successors" => {
-            format!("0x{:0width$x}", number(), width = bytes.len() * 2)
+            format!("0x{:0width$x}", number(bytes), width = bytes.len() * 2)
         }
         "ballot" | "refused" | "promised" => value.split('/').next().unwrap_or(value).into(),
         "tag" | "cluster" | "log" | "incarnation" | "session" | "life" | "answered" | "joiner" | "former"
@@ -178,7 +166,7 @@ fn the_info_column_reads_like_the_one_line_printer() {
 #[test]
 #[ignore = "needs tshark"]
 fn filters_look_into_bundles() {
-    let heartbeat = examples().into_iter().find(|packet| packet[3] == wire::Kind::Heartbeat as u8).unwrap();
+    let heartbeat = example(Kind::Heartbeat);
     let tshark = Tshark::new(&[bundle(&[&packet(1)]), bundle(&[&packet(1), &heartbeat])]);
     assert!(tshark.lines()[0].ends_with(" | A2 hello answered 1"), "{:?}", tshark.lines());
     assert_eq!(tshark.frames("paxos.kind == \"heartbeat\" && paxos.flags.leading == 1"), [1]);
@@ -200,7 +188,7 @@ fn several_packets_in_one_datagram_are_told_apart() {
 #[test]
 #[ignore = "needs tshark"]
 fn of_a_sealed_packet_what_can_be_read_is_shown_and_what_cannot_is_said_to_be_encrypted() {
-    let plain = examples().into_iter().find(|packet| packet[3] == 6).expect("a 2a");
+    let plain = example(Kind::Phase2a);
     let sealed = |magic: &[u8]| {
         let mut packet = [&plain[..], &[7; wire::TRAILER_LEN]].concat();
         packet[..2].copy_from_slice(magic);
@@ -220,7 +208,7 @@ fn of_a_sealed_packet_what_can_be_read_is_shown_and_what_cannot_is_said_to_be_en
 #[test]
 #[ignore = "needs tshark"]
 fn malformed_packets_are_flagged_with_the_reason() {
-    let good = examples().into_iter().find(|packet| packet[3] == 6).expect("a 2a");
+    let good = example(Kind::Phase2a);
     let change = |change: &dyn Fn(&mut Vec<u8>)| {
         let mut packet = good.clone();
         change(&mut packet);
@@ -277,7 +265,7 @@ fn a_cut_packet_has_its_fixed_fields() {
     let mut run = crate::capture::samples::run::SampleRun::default();
     run.propose(0, 1, 7, &[b'x'; 300]);
     let tshark = Tshark::new(&[]);
-    std::fs::write(tshark.directory.join("run.pcap"), run.pcap(0, 96, |_| true))
+    std::fs::write(tshark.directory.path().join("run.pcap"), run.pcap(0, 96, |_| true))
         .expect("a capture for the test");
     assert_eq!(tshark.frames(r#"paxos.kind == "2a" && paxos.instance == 7"#), [0]);
 }
@@ -290,10 +278,7 @@ fn no_bytes_make_an_error_in_the_dissector() {
     let datagrams: Vec<Vec<u8>> = (0..3000)
         .map(|round| {
             let mut packet = examples[round % examples.len()].clone();
-            for _ in 0..numbers.below(4) {
-                let at = 3 + numbers.below(packet.len() - 3);
-                packet[at] = [0, 1, 255, numbers.below(256) as u8][numbers.below(4)];
-            }
+            numbers.damage(&mut packet, 3);
             if numbers.below(3) == 0 {
                 packet.truncate(6 + numbers.below(packet.len() - 5));
             }
@@ -313,7 +298,7 @@ fn no_bytes_make_an_error_in_the_dissector() {
 fn packets_of_version_5_and_converted_entries_are_dissected() {
     let mut packets: Vec<_> =
         crate::version5::tests::examples().into_iter().map(|(_, bytes)| bytes).collect();
-    let mut converted = packets.iter().find(|packet| packet[3] == wire::Kind::Repair as u8).unwrap().clone();
+    let mut converted = packets.iter().find(|packet| packet[3] == Kind::Repair as u8).unwrap().clone();
     converted[2] = wire::VERSION;
     wire::converted::convert(&mut converted[wire::BATCH_AT..]).unwrap();
     assert_eq!(walk(&converted).last().unwrap().title, "entry 1");

@@ -1,49 +1,26 @@
 //! What the user sees of the packets in a bundle.
 
 use super::*;
-use crate::capture::samples::{bundle, frame, packet, pcap, udp};
-use crate::capture::{Capture, CaptureError, LinkType};
-use wire::pcapng::{self, Direction, Passage};
+use crate::capture::Capture;
+use crate::capture::samples::{self, Heard, bundle, damaged, on_ethernet, packet, passage, pcap, trace};
+use wire::pcapng::{self, Direction};
 use wire::sealing::{Destination, Sealer};
 use wire::{Bundle, Hello, Key, Keys, Kind, Layout, PACKET_MAX, ProcessId, Role, Stamp, TRAILER_LEN};
-
-struct Warnings(Vec<String>);
-
-impl Host for Warnings {
-    fn failed(&mut self, name: &str, error: CaptureError) {
-        panic!("{name}: {error}");
-    }
-
-    fn wait(&mut self) -> bool {
-        false
-    }
-
-    fn warn(&mut self, sentence: &str) {
-        self.0.push(sentence.into());
-    }
-}
 
 /// The lines without their times and addresses, and then the warnings.
 fn dumped(stream: impl DatagramStream, kinds: &[Kind], depth: Depth) -> Vec<String> {
     let filter = Filter { kinds: kinds.to_vec(), ..Filter::default() };
     let options = DumpOptions { filter, depth, ..DumpOptions::default() };
     let inputs = vec![CaptureInput { name: "a".into(), stream: Box::new(stream) }];
-    let (mut text, mut warnings) = (Vec::new(), Warnings(Vec::new()));
-    dump(inputs, &options, &Output::new(&mut text), &mut warnings).1.expect("a vector takes it");
-    let text = String::from_utf8(text).expect("text");
+    let mut heard = Heard::default();
+    let (text, _) = samples::dumped(inputs, &options, &mut heard);
     let lines = text.lines().map(|line| line.rsplit(":7000  ").next().unwrap_or(line).into());
-    lines.chain(warnings.0).collect()
-}
-
-fn capture_of(datagram: &[u8]) -> Vec<u8> {
-    pcap(&[frame(LinkType::ETHERNET, &udp(datagram))])
+    lines.chain(heard.warnings).collect()
 }
 
 #[test]
 fn each_packet_follows_its_bundle_and_has_its_own_fields() {
-    let mut damaged = packet(2);
-    damaged[45] ^= 1;
-    let file = capture_of(&bundle(&[&packet(0), &damaged]));
+    let file = pcap(&[on_ethernet(&bundle(&[&packet(0), &damaged()]))]);
     assert_eq!(
         dumped(Capture::new(&file[..]), &[], Depth::Line),
         [
@@ -58,13 +35,9 @@ fn each_packet_follows_its_bundle_and_has_its_own_fields() {
 
 #[test]
 fn the_trace_of_the_sender_shows_a_bundled_packet_once() {
-    let mut file = Vec::new();
-    pcapng::section(&mut file, "paxos 0");
-    pcapng::interface(&mut file, "N2", "", 0);
-    let address = "127.0.0.1:7000".parse().expect("an address");
-    let passage = Passage { time_ns: 0, from: address, to: address, direction: Direction::Out };
+    let mut file = trace("N2", 0);
     for datagram in [packet(0), bundle(&[&packet(0)])] {
-        pcapng::packet(&mut file, &passage, &datagram, 0, "");
+        pcapng::packet(&mut file, &passage(Direction::Out), &datagram, 0, "");
     }
     assert_eq!(dumped(Capture::new(&file[..]), &[Kind::Hello], Depth::Line), ["A2 hello"]);
 }
@@ -84,7 +57,7 @@ fn a_key_opens_the_packets_of_a_bundle_and_without_it_a_filter_warns() {
         let length = sealer(acceptor).seal(&mut inner, layout, acceptor, stamp, to, &hello, &[]);
         let (body, tail) = (Bundle { count: 1.into() }, [&[Bundle::bit(Role::Proposer)], &inner[..length]]);
         let length = sealer(proposer).seal(&mut outer, layout, proposer, stamp, to, &body, &tail);
-        let file = capture_of(&outer[..length]);
+        let file = pcap(&[on_ethernet(&outer[..length])]);
 
         let opened = Unsealed::new(Capture::new(&file[..]), keys.clone());
         assert_eq!(dumped(opened, &[Kind::Hello], Depth::Line), ["A2 hello  [bundled]"]);
@@ -95,7 +68,7 @@ fn a_key_opens_the_packets_of_a_bundle_and_without_it_a_filter_warns() {
 
 #[test]
 fn a_filter_warns_of_a_bundle_that_was_cut() {
-    let mut cut = frame(LinkType::ETHERNET, &udp(&bundle(&[&packet(0)])));
+    let mut cut = on_ethernet(&bundle(&[&packet(0)]));
     cut.truncate(cut.len() - 1);
     let lines = dumped(Capture::new(&pcap(&[cut])[..]), &[Kind::Hello], Depth::Line);
     assert!(matches!(&lines[..], [warning] if warning.contains("1 of the truncated")), "{lines:?}");

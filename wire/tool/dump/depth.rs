@@ -77,7 +77,7 @@ fn rows(to: &mut impl Write, part: &PacketPart) -> fmt::Result {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::capture::samples::examples;
+    use crate::capture::samples::{example, examples};
 
     fn printed(depth: Depth, packet: &[u8]) -> String {
         let mut output = String::new();
@@ -85,13 +85,9 @@ mod tests {
         output
     }
 
-    fn proposal() -> Vec<u8> {
-        examples().into_iter().find(|packet| packet[3] == Kind::Phase2a as u8).expect("there is one")
-    }
-
     #[test]
     fn fields_are_a_line_for_each_part_of_the_packet() {
-        let lines = printed(Depth::Fields, &proposal());
+        let lines = printed(Depth::Fields, &example(Kind::Phase2a));
         let mut lines = lines.lines();
         let header = lines.next().expect("a header");
         assert!(header.starts_with(&format!(
@@ -106,7 +102,7 @@ mod tests {
 
     #[test]
     fn bytes_stand_beside_the_field_that_they_belong_to() {
-        let lines = printed(Depth::Bytes, &proposal());
+        let lines = printed(Depth::Bytes, &example(Kind::Phase2a));
         let body = &lines[lines.find("    2a").expect("a body")..];
         let expected = r#"    2a
     0028  00 00 00 00 00 00 00 07                          instance 7
@@ -139,7 +135,7 @@ mod tests {
 
     #[test]
     fn long_text_is_cut_among_the_fields_and_whole_among_the_bytes() {
-        let mut packet = examples().into_iter().find(|p| p[3] == Kind::Submit as u8).expect("there is one");
+        let mut packet = example(Kind::Submit);
         packet.resize(packet.len() + 100, b'x');
         assert!(printed(Depth::Fields, &packet).ends_with("xxx...\n"));
         let bytes = printed(Depth::Bytes, &packet);

@@ -3,14 +3,15 @@
 use super::{Depth, colour};
 use crate::capture::{CapturedDatagram, Direction, Note};
 use crate::outline::{FoundPart, Part};
-use crate::text::RelativeTime;
+use crate::text::{RelativeTime, printable, push};
 use anstyle::Style;
-use std::fmt::{self, Write};
+use std::fmt;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Prints the packets of one datagram after another. Each column of addresses is as wide as the
 /// widest address so far, because later ones are not known yet.
+#[derive(Default)]
 pub struct LinePrinter {
     depth: Depth,
     colour: bool,
@@ -48,18 +49,7 @@ impl LinePrinter {
     /// The columns begin as wide as the addresses of a cluster on loopback.
     pub fn new(colour: bool, depth: Depth) -> LinePrinter {
         let (source, destination) = ("127.0.0.1:65535".len(), "239.0.0.1:7000".len());
-        let (route_text, place, comment) = (String::new(), String::new(), String::new());
-        LinePrinter {
-            depth,
-            colour,
-            source,
-            destination,
-            process: 0,
-            route: None,
-            route_text,
-            place,
-            comment,
-        }
+        LinePrinter { depth, colour, source, destination, ..LinePrinter::default() }
     }
 
     /// Begins a datagram.
@@ -69,7 +59,7 @@ impl LinePrinter {
         }
         self.comment.clear();
         if let Some(comment) = &datagram.note.comment {
-            push(&mut self.comment, format_args!("  [{}]", Plain(comment)));
+            push(&mut self.comment, format_args!("  [{}]", printable(comment.chars())));
         }
         self.place.clear();
         if self.colour {
@@ -96,7 +86,7 @@ impl LinePrinter {
                 Some(Direction::Out) => "out",
                 None => "   ",
             };
-            let (name, width) = (Plain(process.as_deref().unwrap_or_default()).to_string(), self.process);
+            let (name, width) = (printable(process.as_deref().unwrap_or_default().chars()), self.process);
             push(&mut self.route_text, format_args!(" {name:<width$} {direction}"));
         }
         self.route = Some(Route {
@@ -144,18 +134,4 @@ impl LinePrinter {
         self.comment.clear();
         to.push('\n');
     }
-}
-
-/// Text from a capture, with a dot for everything that is not printable ASCII.
-struct Plain<'a>(&'a str);
-
-impl fmt::Display for Plain<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let plain = |character: char| if matches!(character, ' '..='~') { character } else { '.' };
-        self.0.chars().try_for_each(|character| f.write_char(plain(character)))
-    }
-}
-
-fn push(to: &mut String, what: fmt::Arguments) {
-    to.write_fmt(what).expect("a string takes it");
 }

@@ -116,45 +116,30 @@ impl<'a> Merge<'a> {
         self.spare = datagram.bytes;
     }
 
-    /// The next datagram, with the index of its input. Waits as long as `host` does.
-    pub fn next(&mut self, host: &mut dyn Host) -> Option<(usize, CapturedDatagram)> {
-        loop {
-            if self.taken >= PATIENCE || self.ready.is_empty() {
-                self.taken = 0;
-                self.due.append(&mut self.pending);
-            }
-            for at in self.due.drain(..) {
-                let head = &mut self.heads[at];
-                head.ask(&mut self.spare, host);
-                match &head.next {
-                    Some(datagram) => self.ready.push(Reverse((datagram.time_ns, at))),
-                    None if head.stream.is_some() => self.pending.push(at),
-                    None => self.ended.push(at),
-                }
-            }
-            if let Some(Reverse((_, at))) = self.ready.pop() {
-                self.taken += 1;
-                self.due.push(at);
-                return self.heads[at].next.take().map(|datagram| (at, datagram));
-            }
-            if self.pending.is_empty() || !host.wait() {
-                return None;
-            }
-        }
+    /// Lets the host wait for more data. Returns false if no more will be read.
+    pub fn wait(&self, host: &mut dyn Host) -> bool {
+        !self.pending.is_empty() && host.wait()
     }
 
-    /// Calls `see` for every datagram, with the index of its input. Returns the frames that were
-    /// skipped.
-    pub fn each(
-        mut self,
-        host: &mut dyn Host,
-        mut see: impl FnMut(usize, &CapturedDatagram),
-    ) -> SkippedFrames {
-        while let Some((at, datagram)) = self.next(host) {
-            see(at, &datagram);
-            self.reuse(datagram);
+    /// The next datagram with the index of its input, unless no input has one now.
+    pub fn poll(&mut self, host: &mut dyn Host) -> Option<(usize, CapturedDatagram)> {
+        if self.taken >= PATIENCE || self.ready.is_empty() {
+            self.taken = 0;
+            self.due.append(&mut self.pending);
         }
-        self.skipped()
+        for at in self.due.drain(..) {
+            let head = &mut self.heads[at];
+            head.ask(&mut self.spare, host);
+            match &head.next {
+                Some(datagram) => self.ready.push(Reverse((datagram.time_ns, at))),
+                None if head.stream.is_some() => self.pending.push(at),
+                None => self.ended.push(at),
+            }
+        }
+        let Reverse((_, at)) = self.ready.pop()?;
+        self.taken += 1;
+        self.due.push(at);
+        self.heads[at].next.take().map(|datagram| (at, datagram))
     }
 
     /// The frames that all inputs skipped so far.

@@ -1,7 +1,5 @@
 //! Buffers the output until there is much of it, or until the input has to wait.
 
-use super::Host;
-use crate::capture::{CaptureError, CaptureGaps};
 use std::cell::RefCell;
 use std::io::{self, Read, Write};
 
@@ -67,38 +65,7 @@ impl<'a, R, W> FlushFirst<'a, R, W> {
 
 impl<R: Read, W: Write> Read for FlushFirst<'_, R, W> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        // Without a reader of the output, the input ends. `Output::finish` returns the error.
-        if self.output.flush() { self.input.read(buffer) } else { Ok(0) }
-    }
-}
-
-/// A host that hears of failed inputs only while the output works. Afterwards [`FlushFirst`] ends each
-/// input wherever it is, which is no fault of the input.
-pub(crate) struct OutputHost<'a, W> {
-    pub host: &'a mut dyn Host,
-    pub output: &'a Output<W>,
-}
-
-impl<W> Host for OutputHost<'_, W> {
-    fn failed(&mut self, name: &str, error: CaptureError) {
-        if self.output.0.borrow().failed.is_none() {
-            self.host.failed(name, error);
-        }
-    }
-
-    fn wait(&mut self) -> bool {
-        self.host.wait()
-    }
-
-    fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
-        self.host.note_gaps(name, gaps);
-    }
-
-    fn note_doubt(&mut self) {
-        self.host.note_doubt();
-    }
-
-    fn warn(&mut self, sentence: &str) {
-        self.host.warn(sentence);
+        // Without a reader of the output, the input pauses for good. An end would pass for a cut file.
+        if self.output.flush() { self.input.read(buffer) } else { Err(io::ErrorKind::WouldBlock.into()) }
     }
 }

@@ -3,12 +3,13 @@
 use super::Host;
 use super::filter::{Filter, FilterMatch};
 use crate::outline::Part;
-use crate::text::RECORD_WHOLE;
 use std::collections::BTreeSet;
 use wire::{Ballot, Body, Packet};
 
 /// How many long entries are remembered. The fragments of one follow each other closely.
 const LONG_ENTRIES_MAX: usize = 4096;
+/// The remedy for packets that a capture has cut.
+const RECORD_WHOLE: &str = "record them whole (tcpdump -s 0, --trace-snap 0)";
 
 /// A filter, and what it has seen so far.
 pub struct Selection<'a> {

@@ -1,75 +1,44 @@
 //! What the user sees.
 
 use super::*;
-use crate::capture::samples::{PcapFile, ethernet, frame, packet, pcap, udp};
-use crate::capture::{ByteOrder, Capture, CaptureError, Direction, LinkType, Note};
+use crate::capture::samples::{
+    self, Heard, PcapFile, damaged, encoded, ethernet, example, inputs, on_ethernet, packet, passage, pcap,
+    trace,
+};
+use crate::capture::{ByteOrder, Capture, CaptureError, Direction, LinkType};
 use std::cell::RefCell;
 use std::io::Read;
+use wire::pcapng::{self, HEADERS, Passage};
 
-/// Keeps what it hears, and never waits.
-#[derive(Default)]
-struct Heard(Vec<CaptureError>, Vec<String>);
-
-impl Host for Heard {
-    fn failed(&mut self, _: &str, error: CaptureError) {
-        self.0.push(error);
-    }
-
-    fn note_gaps(&mut self, _: &str, gaps: CaptureGaps) {
-        self.1.push(gaps.to_string());
-    }
-
-    fn warn(&mut self, sentence: &str) {
-        self.1.push(sentence.into());
-    }
-
-    fn wait(&mut self) -> bool {
-        false
-    }
-}
-
-/// Prints captures named 0, 1, … to `output`.
-fn dump_to<'a, W: Write>(
-    files: Vec<impl Read + 'a>,
-    options: &DumpOptions,
-    output: &'a Output<W>,
-) -> (DumpSummary, Vec<CaptureError>, io::Result<()>) {
-    let mut heard = Heard::default();
-    let input = |(at, file): (usize, _)| {
-        let stream = Box::new(Capture::new(FlushFirst::new(file, output)));
-        CaptureInput { name: at.to_string(), stream }
-    };
-    let inputs = files.into_iter().enumerate().map(input).collect();
-    let (summary, written) = dump(inputs, options, output, &mut heard);
-    (summary, heard.0, written)
+/// Prints a capture to an output that is flushed before each read. The capture must not be blamed.
+fn dump_to<W: Write>(file: impl Read, output: &Output<W>) -> io::Result<()> {
+    let stream = Box::new(Capture::new(FlushFirst::new(file, output)));
+    dump(
+        vec![CaptureInput { name: "a".into(), stream }],
+        &DumpOptions::default(),
+        output,
+        &mut Heard::default(),
+    )
+    .1
 }
 
 /// The lines, the summary, and what could not be read.
 fn dumped_with(files: &[&[u8]], options: &DumpOptions) -> (String, String, Vec<CaptureError>) {
-    let mut lines = Vec::new();
-    let output = Output::new(&mut lines);
-    let (summary, errors, written) = dump_to(files.to_vec(), options, &output);
-    written.expect("a vector takes it");
-    drop(output);
-    (String::from_utf8(lines).expect("lines are text"), summary.to_string(), errors)
+    let mut heard = Heard { errors: Some(Vec::new()), ..Heard::default() };
+    let (lines, summary) = samples::dumped(inputs(files), options, &mut heard);
+    (lines, summary, heard.errors.unwrap_or_default())
 }
 
 fn dumped(file: &[u8]) -> (String, String, Vec<CaptureError>) {
     dumped_with(&[file], &DumpOptions::default())
 }
 
-fn on_ethernet(payload: &[u8]) -> Vec<u8> {
-    frame(LinkType::ETHERNET, &udp(payload))
-}
-
 #[test]
 fn a_packet_is_a_line_and_the_rest_is_counted() {
-    let mut damaged = packet(2);
-    damaged[45] ^= 1;
     let file = pcap(&[
         on_ethernet(b"another program"),
         ethernet(0),
-        on_ethernet(&damaged),
+        on_ethernet(&damaged()),
         on_ethernet(&packet(3)[..12]),
         on_ethernet(&[packet(0), packet(0), packet(0)[..45].to_vec()].concat()),
     ]);
@@ -116,16 +85,8 @@ fn fragments_are_named_with_what_may_be_the_cause() {
 fn columns_grow_to_the_widest_address_and_times_may_run_backwards() {
     let mut printer = LinePrinter::new(false, Depth::Line);
     let mut text = String::new();
-    let mut datagram = CapturedDatagram {
-        frame: 1,
-        time_ns: 0,
-        source: "10.0.0.1:1".parse().expect("an address"),
-        destination: "10.0.0.2:2".parse().expect("an address"),
-        bytes: packet(0),
-        truncated: None,
-        note: Note::default(),
-        translated: Default::default(),
-    };
+    let mut datagram = samples::datagram(&packet(0));
+    datagram.destination = "10.0.0.2:2".parse().expect("an address");
     for (time_ns, source) in [(0, "10.0.0.1:1"), (-2_000, "192.168.100.100:65535"), (9_000, "10.0.0.1:1")] {
         datagram.source = source.parse().expect("an address");
         printer.begin(&datagram, time_ns);
@@ -186,8 +147,7 @@ fn all_that_came_is_shown_before_more_is_waited_for() {
     let (shown, lines_at_read) = (RefCell::default(), RefCell::default());
     let chunks = vec![&file[third + 30..], &file[third..third + 30], &file[..third]];
     let live = Live { chunks, shown: &shown, lines_at_read: &lines_at_read };
-    let (_, errors, written) = dump_to(vec![live], &DumpOptions::default(), &Output::new(Shared(&shown)));
-    assert!(errors.is_empty() && written.is_ok());
+    dump_to(live, &Output::new(Shared(&shown))).expect("a vector takes it");
     assert_eq!(*lines_at_read.borrow(), [0, 2, 2, 3]);
 }
 
@@ -206,9 +166,7 @@ fn a_reader_that_left_ends_the_dump_with_the_error_of_writing() {
     // Also when the file is cut: it does not matter any more.
     for (frames, cut) in [(&many[..1], 0), (&many[..2], 1), (&many[..], 0)] {
         let file = pcap(frames);
-        let output = Output::new(Left);
-        let (_, errors, written) = dump_to(vec![&file[..file.len() - cut]], &DumpOptions::default(), &output);
-        assert!(errors.is_empty(), "the input is not to blame: {errors:?}");
+        let written = dump_to(&file[..file.len() - cut], &Output::new(Left));
         assert!(written.is_err_and(|error| error.kind() == io::ErrorKind::BrokenPipe));
     }
 }
@@ -221,23 +179,9 @@ fn captures_are_merged_by_time_and_each_keeps_its_own_order() {
     let first = at(at(at(file(), 10, 7), 40, 2), 50, 3).bytes;
     let second = at(at(at(file(), 20, 4), 5, 5), 40, 6).bytes;
     let (lines, summary, errors) = dumped_with(&[&first, &second], &DumpOptions::default());
-    let told: Vec<_> =
-        lines.lines().map(|line| (&line[..10], line.split_once("level ").map(|(_, s)| &s[..1]))).collect();
-    let expected = [
-        ("0.000000", "7"),
-        ("0.000010", "4"),
-        ("-0.000005", "5"),
-        ("0.000030", "2"),
-        ("0.000030", "6"),
-        ("0.000040", "3"),
-    ];
-    assert_eq!(
-        told,
-        expected
-            .map(|(time, sequence)| (format!("{time:>10}"), Some(sequence)))
-            .each_ref()
-            .map(|(time, sequence)| (&time[..], *sequence))
-    );
+    let times: Vec<_> = lines.lines().map(|line| line[..10].trim()).collect();
+    assert_eq!(times, ["0.000000", "0.000010", "-0.000005", "0.000030", "0.000030", "0.000040"]);
+    assert_eq!(lines.split("level ").skip(1).map(|rest| &rest[..1]).collect::<String>(), "745263");
     assert!(summary.starts_with("6 packets, 0 malformed") && errors.is_empty());
 }
 
@@ -260,11 +204,9 @@ fn times_are_filtered_as_they_are_printed_whatever_else_is_left_out() {
 
 #[test]
 fn what_is_malformed_is_shown_alone_or_with_all_packets() {
-    let mut damaged = packet(2);
-    damaged[45] ^= 1;
     let mut cut = on_ethernet(&[packet(0), packet(0)].concat());
     cut.truncate(42 + 60);
-    let file = pcap(&[ethernet(0), on_ethernet(&damaged), cut]);
+    let file = pcap(&[ethernet(0), on_ethernet(&damaged()), cut]);
     let lines =
         |filter| dumped_with(&[&file], &DumpOptions { filter, ..DumpOptions::default() }).0.lines().count();
     assert_eq!(lines(Filter::default()), 4);
@@ -279,29 +221,13 @@ fn colours_are_asked_for_and_surround_the_same_text() {
     let (plain, ..) = dumped(&file);
     let (coloured, ..) = dumped_with(&[&file], &DumpOptions { colour: true, ..DumpOptions::default() });
     assert!(!plain.contains('\u{1b}') && coloured.contains("\u{1b}[34mA2 hello\u{1b}[0m\n"), "{coloured:?}");
-    let mut bare = String::new();
-    let mut escape = false;
-    for character in coloured.chars() {
-        match (escape, character) {
-            (_, '\u{1b}') => escape = true,
-            (true, 'm') => escape = false,
-            (true, _) => {}
-            (false, character) => bare.push(character),
-        }
-    }
-    assert_eq!(bare, plain);
+    assert_eq!(anstream::adapter::strip_str(&coloured).to_string(), plain);
 }
 
 #[test]
 fn a_trace_shows_the_process_the_direction_and_what_was_refused() {
-    use wire::pcapng::{self, Passage};
-    let mut file = Vec::new();
-    pcapng::section(&mut file, "paxos 0.1.0");
-    pcapng::interface(&mut file, "A2", "acceptor 2", 0);
-    let address = |text: &str| text.parse().expect("an address");
-    let (from, to) = (address("127.0.0.1:5000"), address("239.0.0.1:7000"));
-    let sent = Passage { time_ns: 1_000_000_000, from, to, direction: Direction::Out };
-    let came = Passage { time_ns: 1_000_002_000, direction: Direction::In, ..sent };
+    let (mut file, sent) = (trace("A2", 0), passage(Direction::Out));
+    let came = Passage { time_ns: sent.time_ns + 2_000, direction: Direction::In, ..sent };
     pcapng::packet(&mut file, &sent, &packet(0), 0, "");
     pcapng::packet(&mut file, &came, b"stranger", 0, "refused: \u{1B}[1m");
     pcapng::packet(&mut file, &came, b"", 0, "refused: empty");
@@ -323,21 +249,10 @@ fn a_trace_shows_the_process_the_direction_and_what_was_refused() {
 
 /// A trace of A2 with one packet in it, cut after so many bytes.
 fn trace_of(packet: &[u8], bytes: usize, comment: &str) -> Vec<u8> {
-    use wire::pcapng::{self, HEADERS, Passage};
-    let address = |text: &str| text.parse().expect("an address");
-    let (from, to) = (address("127.0.0.1:5000"), address("239.0.0.1:7000"));
-    let passage = Passage { time_ns: 2_000_000_000, from, to, direction: Direction::In };
-    let mut file = Vec::new();
-    pcapng::section(&mut file, "paxos 0.1.0");
-    pcapng::interface(&mut file, "A2", "acceptor 2", HEADERS + bytes);
-    pcapng::packet(&mut file, &passage, packet, HEADERS + bytes, comment);
+    let mut file = trace("A2", HEADERS + bytes);
+    pcapng::packet(&mut file, &passage(Direction::In), packet, HEADERS + bytes, comment);
     pcapng::filler(&mut file, pcapng::FILLER_MIN);
     file
-}
-
-fn example(kind: wire::Kind) -> Vec<u8> {
-    let mut examples = crate::capture::samples::examples().into_iter();
-    examples.find(|packet| packet[3] == kind as u8).expect("there is one")
 }
 
 #[test]
@@ -388,12 +303,10 @@ fn lines_of_traces_and_of_other_captures_are_aligned_once_a_trace_was_seen() {
 
 /// The warnings of `wire dump`, and those of the commands that count, draw or follow packets.
 fn warnings(file: &[u8], filter: Filter) -> [String; 2] {
-    let inputs = || vec![CaptureInput { name: "run".into(), stream: Box::new(Capture::new(file)) }];
     let mut heard = [Heard::default(), Heard::default()];
-    crate::sighting::each(inputs(), &filter, &mut heard[1], |_| {});
-    let options = DumpOptions { filter, ..DumpOptions::default() };
-    dump(inputs(), &options, &Output::new(io::sink()), &mut heard[0]).1.expect("a sink takes it");
-    heard.map(|heard| heard.1.join("\n"))
+    crate::sighting::each(inputs(&[file]), &filter, &mut heard[1], |_| {});
+    samples::dumped(inputs(&[file]), &DumpOptions { filter, ..DumpOptions::default() }, &mut heard[0]);
+    heard.map(|heard| heard.warnings.join("\n"))
 }
 
 #[test]
@@ -408,31 +321,29 @@ fn a_filter_warns_of_the_packets_that_it_cannot_judge() {
         assert_eq!(warnings(file, Filter { kinds: vec![wire::Kind::Phase2a], ..seven() }), ["", ""]);
     }
     assert!(warnings(&sealed, Filter::default())[1].contains("--key"));
+    assert!(warnings(&cut, Filter::default())[1].contains("--trace-snap 0"));
 }
 
 #[test]
 fn a_gap_is_reported_although_no_packet_follows_it() {
     let mut file = trace_of(&packet(0), 1000, "");
-    wire::pcapng::statistics(&mut file, 0, 1, 0, "9 packets are left out here: the disk did not keep up");
+    pcapng::statistics(&mut file, 0, 1, 0, "9 packets are left out here: the disk did not keep up");
     assert!(warnings(&file, Filter::default()).iter().all(|text| text.contains("missing 9 of the packets")));
 }
 
 #[test]
 fn the_filter_for_a_client_keeps_all_fragments_of_its_long_entries() {
-    use wire::{Body, EntryHeader, Layout, Packet, Piece, Stamp};
+    use wire::{Body, EntryHeader, Packet, Piece, Stamp};
     use zerocopy::FromBytes;
     let bytes = example(wire::Kind::Phase2aFragment);
     let model = Packet::parse(&bytes).expect("an example is well formed");
     let Body::Phase2aFragment(&body, _) = model.body else { panic!("{model}") };
     let frames = [(1, 0), (2, 0), (1, 1), (2, 1)].map(|(client, index): (u16, _)| {
-        let (mut body, mut batch, mut buffer) = (body, [0; 2000], [0; 1472]);
+        let (mut body, mut batch) = (body, [0; 2000]);
         EntryHeader::mut_from_prefix(&mut batch).expect("it fits").0.client = client.into();
         let (piece, tail) = Piece::cut(&batch, 1000, index, 0);
         (body.piece, body.whole.instance) = (piece, u64::from(10 + client).into());
-        let layout = Layout { packet: 1472, cluster: 1, trailer: 0 };
-        let stamp = Stamp { log: 1, ..Stamp::default() };
-        let length = wire::encode(&mut buffer, layout, model.sender, stamp, &body, &[tail]);
-        on_ethernet(&buffer[..length])
+        on_ethernet(&encoded(model.sender, Stamp { log: 1, ..Stamp::default() }, &body, &[tail]))
     });
     let filter = Filter { clients: vec![1], ..Filter::default() };
     let (lines, ..) = dumped_with(&[&pcap(&frames)], &DumpOptions { filter, ..DumpOptions::default() });

@@ -9,7 +9,7 @@ use wire::address::address_of;
 use wire::converted::{SHORT, ShortHeader, is_converted};
 use wire::layout::Declared;
 use wire::layout::{Field, Form, Parts, Struct, Tail, TailContent};
-use wire::{Ballot, HEADER_LEN, Header, Kind, Role, flags};
+use wire::{BallotField, HEADER_LEN, Header, Kind, Role, flags};
 use zerocopy::FromBytes;
 
 /// The header, the body, a record of the tail, or the rest.
@@ -168,7 +168,9 @@ pub(crate) fn value(form: Form, bytes: &[u8]) -> String {
         Form::Hex => format!("{:0width$x}", number(bytes), width = bytes.len() * 2),
         Form::Bits => format!("{:b}", number(bytes)),
         Form::Set => set(bytes),
-        Form::Ballot => ballot(bytes),
+        Form::Ballot => {
+            BallotField::read_from_bytes(bytes).map_or(String::new(), |field| format!("{:#}", field.get()))
+        }
         Form::Kind => unknown(Kind::from_wire(number(bytes) as u8).map(Kind::name)),
         Form::Role => unknown(Role::from_wire(number(bytes) as u8).map(Role::name)),
         Form::Status => unknown(
@@ -185,14 +187,6 @@ pub(crate) fn value(form: Form, bytes: &[u8]) -> String {
         // Its fields are printed one by one.
         Form::Nested(_) => String::new(),
     }
-}
-
-fn ballot(bytes: &[u8]) -> String {
-    let Some(([round @ .., _, _], incarnation)) = bytes.split_first_chunk::<8>() else {
-        return String::new();
-    };
-    let proposer = number(&bytes[round.len()..8]) as u16;
-    format!("{:#}", Ballot::new(number(round), proposer, number(incarnation)))
 }
 
 fn words(flags: u8) -> String {
@@ -261,13 +255,8 @@ mod tests {
     #[test]
     fn any_bytes_can_be_walked() {
         let mut numbers = crate::capture::samples::Numbers(7);
-        for round in 0..20_000 {
-            let examples = examples();
-            let mut packet = examples[round % examples.len()].clone();
-            for _ in 0..1 + numbers.below(4) {
-                let at = numbers.below(packet.len());
-                packet[at] = [0, 1, 255, numbers.below(256) as u8][numbers.below(4)];
-            }
+        for mut packet in examples().into_iter().cycle().take(20_000) {
+            numbers.damage(&mut packet, 0);
             packet.truncate(numbers.below(packet.len() + 1));
             walk(&packet);
         }

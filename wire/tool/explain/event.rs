@@ -36,8 +36,6 @@ pub enum Occurrence {
     First { key: Option<u64> },
     /// The sender has repeated the step `count` times, in `lasted_ns` since the first packet.
     Retry { key: u64, count: u64, lasted_ns: i128 },
-    /// This packet is whole, and the capture had cut the earlier ones.
-    Completion { key: u64 },
 }
 
 impl Event {

@@ -25,6 +25,8 @@ use wire::{AckRecord, Ballot, Batch, Body, Entry, Kind, Packet, Range, Role, Ses
 
 /// How many logs are followed at once.
 const LOGS_MAX: usize = 4;
+/// Batches this far from the filter's instances are not read. A long value may begin in a nearer one.
+const INSTANCES_NEAR: u64 = 1 << 13;
 
 /// Whether packets of this kind can be a step of the protocol.
 pub fn is_step(kind: Kind) -> bool {
@@ -60,7 +62,6 @@ struct Sending {
     time_ns: i128,
     sequence: u64,
     is_wanted: bool,
-    is_cut: bool,
 }
 
 /// A step that a process has taken, and may repeat.
@@ -69,7 +70,6 @@ struct TakenStep {
     /// The highest sequence number of its packets. Copies of one packet share the number.
     sequence: u64,
     retries: u64,
-    is_cut: bool,
 }
 
 /// A packet with its fragments put together.
@@ -192,12 +192,7 @@ impl<'a> Interpreter<'a> {
             self.switch_to(log);
         }
         let message = Message {
-            sending: Sending {
-                time_ns,
-                sequence: outline.sequence,
-                is_wanted: sighting.wanted,
-                is_cut: packet.is_none(),
-            },
+            sending: Sending { time_ns, sequence: outline.sequence, is_wanted: sighting.wanted },
             outline,
             packet,
             destination: sighting.datagram.destination,
@@ -222,11 +217,15 @@ impl<'a> Interpreter<'a> {
             };
         };
         match packet.body {
-            Body::Submit(body, piece) => {
-                if let Some(entry) = body.entry(packet.sender.id, piece) {
-                    self.submit(message, entry.incarnation, entry.number, Some(entry));
+            Body::Submit(body, piece) => match body.entry(packet.sender.id, piece) {
+                Some(entry) => self.submit(message, entry.incarnation, entry.number, Some(entry)),
+                None => {
+                    self.report_once((Kind::Submit as u8, message.origin()), message.sending, |_| Event {
+                        is_hidden: true,
+                        ..message.event(Receiver::Group(Role::Proposer), Step::Question)
+                    })
                 }
-            }
+            },
             Body::Phase1a(body) => self.prepare(message, body),
             Body::Phase1b(body, _, runs) => self.promise(message, body, runs),
             Body::Nack(body) => self.refuse(message, body),
@@ -270,20 +269,16 @@ impl<'a> Interpreter<'a> {
 
     /// Reports a step that its sender may repeat, unless the packet is only a copy.
     fn report_once(&mut self, identity: impl Hash, sending: Sending, event: impl FnOnce(&mut Self) -> Event) {
-        let Sending { time_ns, sequence, is_wanted, is_cut } = sending;
+        let Sending { time_ns, sequence, is_wanted } = sending;
         let key = QuickHash::default().hash_one(identity);
         let occurrence = match self.taken.get_mut(&key) {
             None => {
-                self.taken.insert(key, TakenStep { first_ns: time_ns, sequence, retries: 0, is_cut });
+                self.taken.insert(key, TakenStep { first_ns: time_ns, sequence, retries: 0 });
                 Occurrence::First { key: Some(key) }
             }
             Some(taken) if sequence > taken.sequence => {
                 (taken.sequence, taken.retries) = (sequence, taken.retries + 1);
                 Occurrence::Retry { key, count: taken.retries, lasted_ns: time_ns - taken.first_ns }
-            }
-            Some(taken) if taken.is_cut && !is_cut => {
-                taken.is_cut = false;
-                Occurrence::Completion { key }
             }
             Some(_) => return,
         };
@@ -329,7 +324,9 @@ impl<'a> Interpreter<'a> {
         if let Some(known) = self.log.batch(instance, ballot).filter(|known| known.digest.is_some()) {
             return known.clone();
         }
-        let clients = &self.filter.clients;
+        let near =
+            Range::new(instance.saturating_sub(INSTANCES_NEAR), instance.saturating_add(INSTANCES_NEAR));
+        let (batch, clients) = (batch.filter(|_| self.filter.wants_any(near)), &self.filter.clients);
         let has_client = |batch: Batch| batch.entries().any(|entry| clients.contains(&entry.client));
         SeenBatch {
             contents: Rc::new(batch.map_or_else(Contents::cut, |batch| self.values.read_batch(batch))),

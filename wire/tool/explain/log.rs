@@ -41,6 +41,8 @@ struct Proposal {
 
 #[derive(Default)]
 struct Instance {
+    number: u64,
+    /// Empty while the place is unused.
     proposals: Vec<Proposal>,
     /// The ballot of the latest decision that was announced.
     decided_in: Option<Ballot>,
@@ -89,8 +91,8 @@ pub struct Log {
     /// The highest ballot of a 1a.
     pub prepared: Ballot,
     pub stances: Stances,
-    /// The latest [`INSTANCES_MAX`] instances. Those below `floor` are forgotten.
-    instances: BTreeMap<u64, Instance>,
+    /// A ring of the latest [`INSTANCES_MAX`] instances. Those below `floor` take no more votes.
+    instances: Vec<Instance>,
     floor: u64,
     undecided: BTreeSet<u64>,
     /// By acceptor. Most of a 2b repeats the one before.
@@ -108,12 +110,17 @@ impl Log {
 
     /// What this ballot has proposed for an instance, if the capture has shown it.
     pub fn batch(&self, instance: u64, ballot: Ballot) -> Option<&SeenBatch> {
-        let mut proposals = self.instances.get(&instance)?.proposals.iter();
+        let mut proposals = self.proposals(instance).iter();
         proposals.find(|proposal| proposal.ballot == ballot)?.batch.as_ref()
     }
 
     pub fn holds(&self, instance: u64) -> bool {
-        self.instances.contains_key(&instance)
+        !self.proposals(instance).is_empty()
+    }
+
+    fn proposals(&self, instance: u64) -> &[Proposal] {
+        let slot = self.instances.get(place(instance)).filter(|slot| slot.number == instance);
+        slot.map_or(&[], |slot| &slot.proposals)
     }
 
     /// The instances that have a proposal or a vote, but no decision.
@@ -122,10 +129,9 @@ impl Log {
     }
 
     pub fn propose(&mut self, instance: u64, ballot: Ballot, batch: SeenBatch) {
-        if let Some(slot) = hold(&mut self.instances, &mut self.undecided, self.floor, instance) {
-            proposal_of(&mut slot.proposals, ballot).batch = Some(batch);
+        if self.hold(instance) {
+            proposal_of(&mut self.instances[place(instance)].proposals, ballot).batch = Some(batch);
         }
-        self.forget_oldest();
     }
 
     /// Counts the votes of a 2b that earlier packets did not have.
@@ -150,13 +156,15 @@ impl Log {
         if self.latest_votes.len() < VOTERS_MAX {
             self.latest_votes.insert(acceptor, votes);
         }
-        self.forget_oldest();
         effects
     }
 
     fn count(&mut self, instance: u64, votes: &Votes, effects: &mut Vec<VoteEffect>) {
         let Votes { stance, ballot, .. } = *votes;
-        let Some(slot) = hold(&mut self.instances, &mut self.undecided, self.floor, instance) else { return };
+        if !self.hold(instance) {
+            return;
+        }
+        let slot = &mut self.instances[place(instance)];
         let proposal = proposal_of(&mut slot.proposals, ballot);
         let is_repeated =
             proposal.votes.iter().any(|other| self.stances.voter(*other) == self.stances.voter(stance));
@@ -180,7 +188,7 @@ impl Log {
     pub fn decide_below(&mut self, ballot: Ballot, until: u64) -> Option<Decision> {
         let instance = self.undecided.first().copied().filter(|instance| *instance < until)?;
         self.undecided.pop_first();
-        self.instances.get_mut(&instance)?.decided_in = Some(ballot);
+        self.instances[place(instance)].decided_in = Some(ballot);
         Some(Decision { instance, ballot, evidence: Evidence::Watermark { leader: ballot.proposer() } })
     }
 
@@ -214,7 +222,6 @@ impl Log {
 
     /// The votes of lower ballots for other batches than the one that `ballot` has decided.
     pub fn abandoned(&self, instance: u64, ballot: Ballot) -> Vec<Step> {
-        let proposals = self.instances.get(&instance).map_or(&[][..], |slot| &slot.proposals);
         let abandoned = |proposal: &Proposal| {
             let (batch, decided) = (proposal.batch.as_ref()?, self.batch(instance, ballot)?);
             let voters = proposal.votes.iter().map(|stance| self.stances.voter(*stance).0);
@@ -225,31 +232,35 @@ impl Log {
                 contents: batch.contents.clone(),
             })
         };
-        proposals.iter().filter(|proposal| proposal.ballot < ballot).filter_map(abandoned).collect()
+        self.proposals(instance)
+            .iter()
+            .filter(|proposal| proposal.ballot < ballot)
+            .filter_map(abandoned)
+            .collect()
     }
 
-    fn forget_oldest(&mut self) {
-        while self.instances.len() > INSTANCES_MAX
-            && let Some((instance, _)) = self.instances.pop_first()
-        {
-            self.undecided.remove(&instance);
-            self.floor = instance + 1;
+    /// Gives an instance its place in the ring, where it begins undecided. Returns false if it is forgotten.
+    fn hold(&mut self, instance: u64) -> bool {
+        self.instances.resize_with(self.instances.len().max(place(instance) + 1), Instance::default);
+        let slot = &mut self.instances[place(instance)];
+        if instance < self.floor {
+            return false;
         }
+        if slot.number < instance && !slot.proposals.is_empty() {
+            self.undecided.remove(&slot.number);
+            self.floor = self.floor.max(slot.number + 1);
+            slot.proposals.clear();
+        }
+        if slot.proposals.is_empty() {
+            (slot.number, slot.decided_in) = (instance, None);
+            self.undecided.insert(instance);
+        }
+        slot.number == instance
     }
 }
 
-/// The entry of an instance, which begins undecided. `None` if the instance is forgotten.
-fn hold<'a>(
-    instances: &'a mut BTreeMap<u64, Instance>,
-    undecided: &mut BTreeSet<u64>,
-    floor: u64,
-    instance: u64,
-) -> Option<&'a mut Instance> {
-    let new = || {
-        undecided.insert(instance);
-        Instance { proposals: Vec::with_capacity(1), decided_in: None }
-    };
-    (instance >= floor).then(|| instances.entry(instance).or_insert_with(new))
+fn place(instance: u64) -> usize {
+    instance as usize % INSTANCES_MAX
 }
 
 /// The entry of a ballot among an instance's proposals, which ascend.
@@ -258,6 +269,7 @@ fn proposal_of(proposals: &mut Vec<Proposal>, ballot: Ballot) -> &mut Proposal {
         if proposals.len() == BALLOTS_MAX {
             proposals.remove(0);
         }
+        proposals.reserve_exact(1);
         proposals.push(Proposal { ballot, batch: None, votes: heapless::Vec::new() });
         proposals.sort_unstable_by_key(|proposal| proposal.ballot);
     }

@@ -1,35 +1,13 @@
 //! A map that forgets its oldest entries, so that a capture of any length fits in memory.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasherDefault, Hash, Hasher};
+use std::hash::Hash;
 
 /// How many of the latest entries are kept at least. It covers a leader's full pipeline with its submits.
-const GENERATION: usize = 7_000;
+pub const GENERATION: usize = 7_000;
 
 /// The standard hasher would take a tenth of an explanation's time.
-pub type QuickHash = BuildHasherDefault<FoldingHasher>;
-
-/// Multiplies each word into the state, and folds the halves of the product together.
-#[derive(Default)]
-pub struct FoldingHasher(u64);
-
-impl Hasher for FoldingHasher {
-    #[inline]
-    fn write(&mut self, bytes: &[u8]) {
-        for chunk in bytes.chunks(8) {
-            let mut word = [0; 8];
-            word[..chunk.len()].copy_from_slice(chunk);
-            // The digits of pi keep a zero from vanishing, and the golden ratio spreads the bits.
-            let mixed = self.0 ^ u64::from_le_bytes(word) ^ 0x243f_6a88_85a3_08d3;
-            let product = u128::from(mixed) * 0x9e37_79b9_7f4a_7c15;
-            self.0 = product as u64 ^ (product >> 64) as u64;
-        }
-    }
-
-    fn finish(&self) -> u64 {
-        self.0
-    }
-}
+pub type QuickHash = foldhash::fast::FixedState;
 
 /// Holds the latest [`GENERATION`] entries, and at most twice as many.
 pub struct RecentMap<K, V> {

@@ -2,14 +2,16 @@
 //! the learners' output.
 
 use super::*;
-use crate::capture::Capture;
-use crate::capture::samples::run::{ACCEPTORS, Calm, LEARNERS, PROPOSERS, SampleRun};
+use crate::capture::samples::run::{
+    ACCEPTORS, LEARNERS, PROPOSERS, SampleRun, acknowledgement, vote, watermark,
+};
+use crate::capture::samples::{Heard, inputs};
 use crate::dump::InstanceFilter;
-use crate::flow::{FlowOptions, PictureFormat, flow};
+use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
 use std::time::Duration;
 use wire::{
-    Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, Phase2b,
-    ProcessId, Range, RangeRecord, Repair, Role, Run, Submit, Watermark, flags,
+    Ack, Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, ProcessId,
+    Range, RangeRecord, Repair, Role, Run, Submit, flags,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
@@ -76,8 +78,7 @@ impl Scene {
         of: std::ops::Range<u64>,
         lives: &[u64],
     ) -> &mut Scene {
-        let (life, count) = (LIVES[usize::from(id) - 1].into(), (lives.len() as u16).into());
-        let body = Phase2b { ballot: ballot.into(), life, lives: count, ..Phase2b::new_zeroed() };
+        let body = vote(ballot, LIVES[usize::from(id) - 1], lives.len() as u16);
         let lives: Vec<U64> = lives.iter().copied().map(U64::new).collect();
         let range = RangeRecord::new(Range::new(of.start, of.end));
         self.send((Role::Acceptor, id), 0, &body, &[lives.as_bytes(), range.as_bytes()])
@@ -101,9 +102,18 @@ impl Scene {
     }
 
     pub fn watermark(&mut self, ballot: Ballot, until: u64) -> &mut Scene {
-        let body =
-            Watermark { ballot: ballot.into(), decided_until: until.into(), proposed_until: until.into() };
-        self.send((Role::Proposer, ballot.proposer()), 0, &body, &[])
+        self.send((Role::Proposer, ballot.proposer()), 0, &watermark(ballot, until), &[])
+    }
+
+    pub fn acknowledge(&mut self, until: u64) -> &mut Scene {
+        self.send((Role::Proposer, 1), 0, &Ack::new_zeroed(), &[acknowledgement(7, until).as_bytes()])
+    }
+
+    /// The capture of it, with every packet encrypted.
+    pub fn sealed(&self) -> Vec<u8> {
+        let mut run = self.run.clone();
+        run.datagrams.iter_mut().for_each(|(_, ip)| ip[28..30].copy_from_slice(&wire::MAGIC_ENCRYPTED));
+        run.whole()
     }
 
     pub fn ask(&mut self, have_until: u64, instance: u64) -> &mut Scene {
@@ -117,49 +127,44 @@ impl Scene {
         self.send((Role::Proposer, 1), flags::DECIDED, &body, &[entry.as_bytes(), text.as_bytes()])
     }
 
+    /// The steps of the whole run, together with a trace of A2.
+    fn steps_with_trace(&self, trace: Vec<u8>) -> Vec<String> {
+        let files = [self.run.whole(), trace];
+        let mut inputs = inputs(&files);
+        inputs[1].name = "A2.pcap".into();
+        steps(&explained_with(inputs, ExplainOptions::default()).text)
+    }
+
     /// The lines without their times, and with single blanks.
     fn steps(&self) -> Vec<String> {
         steps(&explained(&[self.run.whole()], Filter::default()).text)
     }
 }
 
-#[derive(Default)]
 struct Explanation {
     text: String,
     summary: String,
     warnings: Vec<String>,
 }
 
-impl Host for Explanation {
-    fn failed(&mut self, name: &str, error: CaptureError) {
-        panic!("{name}: {error}");
-    }
-
-    fn wait(&mut self) -> bool {
-        false
-    }
-
-    fn warn(&mut self, sentence: &str) {
-        self.warnings.push(sentence.into());
-    }
-}
-
-pub fn inputs(files: &[Vec<u8>]) -> Vec<CaptureInput<'_>> {
-    files
-        .iter()
-        .map(|file| CaptureInput { name: "a".into(), stream: Box::new(Capture::new(&file[..])) })
-        .collect()
-}
-
 fn explained(files: &[Vec<u8>], filter: Filter) -> Explanation {
-    explained_with(files, ExplainOptions { filter, ..ExplainOptions::default() })
+    explained_with(inputs(files), ExplainOptions { filter, ..ExplainOptions::default() })
 }
 
-fn explained_with(files: &[Vec<u8>], options: ExplainOptions) -> Explanation {
-    let (mut text, mut host) = (Vec::new(), Explanation::default());
-    let (summary, written) = explain(inputs(files), &options, &Output::new(&mut text), &mut host);
+fn explained_with(inputs: Vec<CaptureInput>, options: ExplainOptions) -> Explanation {
+    let (mut text, mut host) = (Vec::new(), Heard::default());
+    let (summary, written) = explain(inputs, &options, &Output::new(&mut text), &mut host);
     written.expect("a vector takes it");
-    Explanation { text: String::from_utf8(text).expect("text"), summary: summary.to_string(), ..host }
+    Explanation {
+        text: String::from_utf8(text).expect("text"),
+        summary: summary.to_string(),
+        warnings: host.warnings,
+    }
+}
+
+/// The tables of `wire stat`.
+pub fn counted(files: &[Vec<u8>]) -> String {
+    crate::stat::text(&crate::stat::stat(inputs(files), &Filter::default(), &mut Heard::default()))
 }
 
 pub fn steps(text: &str) -> Vec<String> {
@@ -181,7 +186,7 @@ fn two_words() -> Scene {
 }
 
 /// P1 dies after one vote, and P2 finds it.
-fn adoption(second_value: &str) -> Scene {
+pub fn adoption(second_value: &str) -> Scene {
     let mut scene = Scene::default();
     scene.propose(FIRST, 0, &lines_of("apple\n")).vote(1, FIRST, 0..1).after(5_000_000);
     scene.prepare(SECOND).promise(1, SECOND, true).promise(2, SECOND, false);
@@ -217,7 +222,7 @@ fn a_new_leader_is_seen_to_adopt_what_an_acceptor_reports() {
     assert_eq!(
         adoption("apple\n").steps()[3..],
         [
-            "P2 → acceptors prepare ballot 2.P2, from instance 0 on; P1 was last heard 5.0 s ago",
+            "P2 → acceptors prepare ballot 2.P2, from instance 0 on; P1 was last heard 5.00 s ago",
             r#"A1 → P2 promise ballot 2.P2, having accepted instance 0 in ballot 1.P1: "apple""#,
             "A2 → P2 promise ballot 2.P2, having accepted nothing",
             "P2 leads ballot 2.P2, in place of P1",
@@ -295,7 +300,7 @@ fn retries_share_a_line_and_a_slow_vote_has_its_own() {
     assert_eq!(
         scene.steps()[1..],
         [
-            r#"P1 → acceptors accept instance 0, ballot 1.P1: "apple" (20 retries in 2.0 s)"#,
+            r#"P1 → acceptors accept instance 0, ballot 1.P1: "apple" (20 retries in 2.00 s)"#,
             "A1 → learners accepted instance 0, ballot 1.P1",
             "A2 → learners accepted instance 0, ballot 1.P1",
             r#"decided instance 0, chosen by A1 and A2 (2 of 3): "apple""#,
@@ -335,7 +340,7 @@ fn live_lines_wait_until_it_is_quiet_and_later_retries_get_ever_fewer_lines() {
     let (filter, mut text, mut now) = (Filter::default(), String::new(), Instant::now());
     let (mut interpreter, mut events) = (Interpreter::new(&[], &filter, Detail::Steps), Vec::new());
     let mut lines = Lines::default();
-    crate::sighting::each(inputs(&[scene.run.whole()]), &filter, &mut Calm, |sighting| {
+    crate::sighting::each(inputs(&[scene.run.whole()]), &filter, &mut Heard::default(), |sighting| {
         interpreter.see(&sighting, &mut events);
         events.drain(..).for_each(|event| lines.add(event));
         assert!(!lines.settle(now));
@@ -394,11 +399,11 @@ fn a_stream_takes_a_line_a_second_for_each_step() {
         scene.steps()[1..5],
         [
             format!(
-                "P1 → acceptors accept instances 0 to 100, ballot 1.P1: {values} 10096 more (over 1.0 s)"
+                "P1 → acceptors accept instances 0 to 100, ballot 1.P1: {values} 10096 more (over 1.00 s)"
             ),
-            "A1 A3 → learners accepted instances 0 to 100, ballot 1.P1 (over 1.0 s)".into(),
+            "A1 A3 → learners accepted instances 0 to 100, ballot 1.P1 (over 1.00 s)".into(),
             format!(
-                "decided instances 0 to 100, chosen by A1 and A3 (2 of 3): {values} 10096 more (over 1.0 s)"
+                "decided instances 0 to 100, chosen by A1 and A3 (2 of 3): {values} 10096 more (over 1.00 s)"
             ),
             format!(
                 "P1 → acceptors accept instances 101 to 149, ballot 1.P1: {values} 4896 more (over 480 ms)"
@@ -413,7 +418,7 @@ fn on_request_every_value_is_listed_in_the_line_of_its_own_batch() {
     let mut scene = Scene::default();
     scene.propose(FIRST, 0, &lines_of(&(numbers + "app"))).propose(FIRST, 1, &lines_of("le\n"));
     let options = ExplainOptions { lists_all: true, ..ExplainOptions::default() };
-    let steps = steps(&explained_with(&[scene.run.whole()], options).text);
+    let steps = steps(&explained_with(inputs(&[scene.run.whole()]), options).text);
     assert!(steps[1].ends_with(r#" "98" "99" "100""#) && steps[1].matches('"').count() == 200, "{steps:?}");
     assert_eq!(steps[2], r#"P1 → acceptors accept instance 1, ballot 1.P1: "apple""#);
 }
@@ -469,8 +474,7 @@ fn a_catch_up_takes_two_lines_and_a_comparison_is_no_catch_up() {
             r#"P1 → learners compare instance 1: "pear""#,
         ]
     );
-    let counted =
-        crate::stat::text(&crate::stat::stat(inputs(&[scene.run.whole()]), &Filter::default(), &mut Calm));
+    let counted = counted(&[scene.run.whole()]);
     assert!(
         counted.contains("repairs: 2 catch-up, 0 fetch, 2 value")
             && counted.contains("comparisons: 2 packets")
@@ -485,24 +489,26 @@ fn cut_and_sealed_packets_get_their_remedy() {
     let Explanation { text, warnings, .. } = explained(std::slice::from_ref(&cut), Filter::default());
     assert!(text.ends_with("chosen by A1 and A2 (2 of 3): [cut from the capture]\n"), "{text}");
     assert!(matches!(&warnings[..], [one] if one.contains("--trace-snap 0")), "{warnings:?}");
-    let counted = crate::stat::text(&crate::stat::stat(
-        inputs(std::slice::from_ref(&cut)),
-        &Filter::default(),
-        &mut Calm,
-    ));
-    assert!(
-        counted.contains("an unknown number of values in 1 instance") && counted.contains("--trace-snap 0")
-    );
-    assert_eq!(steps(&explained(&[cut, scene.run.whole()], Filter::default()).text), scene.steps());
+    assert!(counted(&[cut]).contains("an unknown number of values in 1 instance"));
 
-    for (_, frame) in &mut scene.run.datagrams {
-        frame[28..30].copy_from_slice(&wire::MAGIC_ENCRYPTED);
-    }
-    let Explanation { text, warnings, .. } = explained(&[scene.run.whole()], Filter::default());
+    let Explanation { text, warnings, .. } = explained(&[scene.sealed()], Filter::default());
     assert!(
         text.is_empty() && matches!(&warnings[..], [one] if one.contains("--key FILE")),
         "{text}{warnings:?}"
     );
+}
+
+#[test]
+fn a_whole_copy_takes_the_place_of_a_cut_one_in_every_view() {
+    let (mut scene, long) = (Scene::default(), lines_of(&"apple\n".repeat(100)));
+    for number in 0..3 {
+        scene.propose(FIRST, number, &long).vote(1, FIRST, 0..number + 1).vote(2, FIRST, 0..number + 1);
+    }
+    // The whole copies come after the decisions.
+    let files = [scene.run.pcap(0, 200, |_| true), scene.run.pcap(5_000, usize::MAX, |_| true)];
+    assert_eq!(steps(&explained(&files, Filter::default()).text), scene.steps());
+    assert!(counted(&files).contains("\n300 values in 3 instances") && !counted(&files).contains("cut by"));
+    assert!(!drawn(&files).0.contains("cut from"));
 }
 
 #[test]
@@ -536,11 +542,15 @@ fn the_elections_before_an_instance_belong_to_it() {
     assert_eq!(steps(&explained(&[scene.run.whole()], only).text), steps_before);
 }
 
-#[test]
-fn the_picture_has_the_packets_that_have_a_line() {
+fn drawn(files: &[Vec<u8>]) -> (String, FlowSummary) {
     let (filter, format) = (Filter::default(), PictureFormat::Svg);
     let options = FlowOptions { filter, is_explained: true, format, events_max: 100, title: String::new() };
-    let (picture, summary) = flow(inputs(&[two_words().run.whole()]), &options, &mut Calm);
+    flow(inputs(files), &options, &mut Heard::default())
+}
+
+#[test]
+fn the_picture_has_the_packets_that_have_a_line() {
+    let (picture, summary) = drawn(&[two_words().run.whole()]);
     assert_eq!(summary.packets, 10, "all but the heartbeat, the repeated vote and the last watermark");
     let words = "instance 0: &quot;apple&quot; &quot;pear&quot;<";
     for label in
@@ -590,17 +600,40 @@ fn a_loss_needs_a_trace_that_goes_on_without_the_packet() {
     for _ in 0..15 {
         scene.after(100_000).watermark(FIRST, 0);
     }
-    let fourth_line = |trace: Vec<u8>| {
-        let (files, mut text) = ([scene.run.whole(), trace], Vec::new());
-        let mut inputs = inputs(&files);
-        inputs[1].name = "A2.pcap".into();
-        explain(inputs, &ExplainOptions::default(), &Output::new(&mut text), &mut Calm).1.expect("it fits");
-        steps(str::from_utf8(&text).expect("text")).swap_remove(3)
-    };
+    let fourth_line = |trace: Vec<u8>| scene.steps_with_trace(trace).swap_remove(3);
     let trace = |keep: fn(usize) -> bool| scene.run.pcap(5, usize::MAX, keep);
     assert_eq!(fourth_line(trace(|at| at != 1)), "P1 → acceptors lost at A2: accept instance 1, ballot 1.P1");
     assert_eq!(fourth_line(trace(|at| at < 2)), "A2 ends its trace stops here");
     assert!(fourth_line(trace(|at| at > 1)).contains(" accept instance 2"), "the trace begins later");
+}
+
+#[test]
+fn a_process_takes_no_step_between_its_end_and_its_return() {
+    // The trace has only the first vote. The others follow after these pauses, and perhaps after a restart.
+    let verbs = |pauses_ms: &[u32], starts| {
+        let mut scene = Scene::default();
+        scene.vote(2, FIRST, 0..1).run.starts = starts;
+        for (instance, pause_ms) in (1..).zip(pauses_ms) {
+            scene.after(pause_ms * 1000).send((Role::Learner, 1), 0, &Hello::new_zeroed(), &[]);
+            scene.vote(2, FIRST, instance..instance + 1);
+        }
+        scene.after(2_000_000).send((Role::Learner, 1), 0, &Hello::new_zeroed(), &[]);
+        let steps = scene.steps_with_trace(scene.run.pcap(0, usize::MAX, |at| at == 0));
+        let verb =
+            |step: &String| if step.contains("accepted") { "votes".into() } else { step[3..].to_owned() };
+        steps.iter().map(verb).collect::<Vec<_>>().join("; ")
+    };
+    assert_eq!(verbs(&[80], 0), "votes; votes; ends its trace stops here");
+    assert_eq!(verbs(&[600, 600], 0), "votes; votes; votes");
+    assert_eq!(verbs(&[1500], 0), "votes; ends its trace stops here; returns it is heard again; votes");
+    assert_eq!(verbs(&[80], 1), "votes; ends its trace stops here; returns it has started again; votes");
+}
+
+#[test]
+fn a_late_vote_for_a_forgotten_instance_counts_for_no_other() {
+    let mut scene = Scene::default();
+    let steps = scene.vote(1, FIRST, 0..1).vote(2, FIRST, 4096..4097).vote(3, FIRST, 0..1).steps();
+    assert!(steps.len() == 2 && !steps.concat().contains("decided"), "{steps:?}");
 }
 
 #[test]

@@ -4,7 +4,8 @@
 //! receives, and the process's trace goes on without it. A packet may also be late, because the network
 //! reorders it or the process is paused. So the trace must go on for a while before the packet counts as lost.
 
-use super::step::SentPacket;
+use super::event::Event;
+use super::step::{SentPacket, Step};
 use crate::capture::{Direction, omits_packets};
 use crate::dump::SenderId;
 use crate::outline::Outline;
@@ -21,7 +22,7 @@ const REORDERING_NS: i128 = 100_000_000;
 const FLIGHT_NS: i128 = 2_000_000_000;
 /// A process that wakes from a pause has read its sockets after this time, ns.
 const DRAIN_NS: i128 = 100_000_000;
-/// The end of a trace is news once another capture has gone on for this long, ns.
+/// The end of a trace is news once the other captures have gone on for this long without its process, ns.
 const END_NS: i128 = 1_000_000_000;
 /// Beyond these numbers of traces, and of addresses, senders and packets for each, losses go unnoticed.
 const TRACES_MAX: usize = 64;
@@ -40,12 +41,8 @@ pub enum Owner {
 /// What the traces reveal.
 pub enum Finding {
     Lost(SentPacket, Owner, SocketAddr),
-    /// `horizon` is the number of decided instances at that time.
-    End {
-        owner: Owner,
-        time_ns: i128,
-        horizon: u64,
-    },
+    /// A process ends or returns. The number is the horizon at the end of its trace.
+    Presence(Event, u64),
 }
 
 pub struct Traces {
@@ -65,13 +62,22 @@ struct Trace {
     last_ns: i128,
     /// The time of a recent packet. [`DRAIN_NS`] later, the trace has all that had arrived by then.
     mark_ns: i128,
-    /// The horizon at its end, once it has ended.
-    end: Option<u64>,
+    end: Option<End>,
     /// Where the process is seen to receive.
     addresses: Vec<SocketAddr>,
     links: BTreeMap<SenderId, Link>,
     /// Awaited packets that a later one has overtaken, with the time of that.
     overtaken: VecDeque<(i128, SocketAddr, SentPacket)>,
+}
+
+/// What is known after the last packet of a trace.
+#[derive(Clone, Copy)]
+struct End {
+    /// How many instances were decided at that time.
+    horizon: u64,
+    /// When any capture last showed a new packet of the process. A killed process has not traced its last ones.
+    heard_ns: i128,
+    is_reported: bool,
 }
 
 /// The packets of one sender to the owner of a trace.
@@ -144,6 +150,9 @@ impl Traces {
         let Some(owner) = self.owner(sighting) else { return };
         let (file, time_ns) = (sighting.file, sighting.time_ns);
         let known = self.traces.iter().position(|trace| (trace.file, trace.owner) == (file, owner));
+        if known.is_none() && self.traces.len() == TRACES_MAX {
+            self.traces.retain(|trace| !trace.end.is_some_and(|end| end.is_reported));
+        }
         let at = known.unwrap_or(self.traces.len());
         if known.is_none() && at < TRACES_MAX {
             self.traces.push(Trace::new(file, owner, time_ns));
@@ -170,18 +179,17 @@ impl Traces {
 
     fn find_ends(&mut self, sighting: &Sighting, horizon: u64, found: &mut Vec<Finding>) {
         for file in &sighting.ended[self.ended..] {
-            self.traces
-                .iter_mut()
-                .filter(|trace| trace.file == *file)
-                .for_each(|trace| trace.end = Some(horizon));
+            for trace in self.traces.iter_mut().filter(|trace| trace.file == *file) {
+                trace.end = Some(End { horizon, heard_ns: trace.last_ns, is_reported: false });
+            }
         }
         self.ended = sighting.ended.len();
-        let is_past = |trace: &Trace| trace.end.is_some() && trace.last_ns + END_NS <= sighting.time_ns;
-        while let Some(at) = self.traces.iter().position(is_past) {
-            let Trace { owner, incarnation, last_ns: time_ns, end, .. } = self.traces.remove(at);
+        for at in (0..self.traces.len()).rev() {
+            let Trace { owner, incarnation, end: Some(end), .. } = self.traces[at] else { continue };
             // A rotated trace goes on in the next file.
-            if !self.traces.iter().any(|other| (other.owner, other.incarnation) == (owner, incarnation)) {
-                found.extend(end.map(|horizon| Finding::End { owner, time_ns, horizon }));
+            let twins = self.traces.iter().filter(|one| (one.owner, one.incarnation) == (owner, incarnation));
+            if !end.is_reported && twins.count() > 1 || !self.traces[at].follow_end(sighting, found) {
+                self.traces.remove(at);
             }
         }
     }
@@ -217,6 +225,33 @@ impl Trace {
             self.find_losses(found);
             self.mark_ns = time_ns;
         }
+    }
+
+    /// Reports that the process has fallen silent, or is back. Returns false once it has outlived this trace.
+    fn follow_end(&mut self, sighting: &Sighting, found: &mut Vec<Finding>) -> bool {
+        let (Some(end), owner, now_ns) = (&mut self.end, self.owner, sighting.time_ns) else { return true };
+        let (mut is_heard, mut has_restarted) = (false, false);
+        if let Some(Outline { sender, sequence, .. }) = sighting.outline
+            && [Role::Acceptor, Role::Proposer].iter().any(|role| owner.process(*role) == sender.into())
+            && let Some(Link { heard, .. }) = link_of(&mut self.links, sender.into())
+        {
+            has_restarted = (1..sender.incarnation).contains(&heard.incarnation);
+            is_heard = heard.see(sender.incarnation, sequence) == Novelty::New;
+        }
+        let mut report = |time_ns, step| {
+            let event = Event::new(time_ns, None, step).sent(owner.process(Role::Acceptor), None);
+            found.push(Finding::Presence(event, end.horizon));
+        };
+        if !end.is_reported && (has_restarted || !is_heard && end.heard_ns + END_NS <= now_ns) {
+            report(end.heard_ns, Step::TraceEnd { is_node: matches!(owner, Owner::Node(_)) });
+            end.is_reported = true;
+        }
+        if is_heard && end.is_reported {
+            report(now_ns, Step::Return { has_restarted });
+        } else if is_heard {
+            end.heard_ns = now_ns;
+        }
+        !is_heard || !end.is_reported && now_ns < self.last_ns + END_NS
     }
 
     fn hear(&mut self, outline: &Outline, destination: SocketAddr) {

@@ -31,7 +31,7 @@ pub struct Contents {
     pub is_open: bool,
     /// The entries only raise the protocol level or are empty, so they teach nothing.
     pub is_bookkeeping: bool,
-    is_cut: bool,
+    pub is_cut: bool,
     lists_all: bool,
 }
 

@@ -91,8 +91,8 @@ pub struct Label {
     words: String,
     /// The sign before the numbers, the lowest and the highest number.
     numbers: Option<(&'static str, u64, u64)>,
-    /// Whether the capture cut the packet.
-    cut: bool,
+    /// Why the packet cannot be read, in brackets.
+    obstacle: &'static str,
     /// In an explained picture: the verb of the first packet's step, and that step in a few words.
     step: Option<(&'static str, String)>,
 }
@@ -125,7 +125,8 @@ impl DrawnEvent {
             let instance = outline.front.proposal().map(|(instance, _)| instance);
             event.instances.extend(instance.map(|instance| (instance, instance)));
             let numbers = instance.map(|instance| ("i", instance, instance));
-            event.label = Label { numbers, cut: true, ..Label::default() };
+            let obstacle = if sighting.part.lacks_key() { " (sealed)" } else { " (cut)" };
+            event.label = Label { numbers, obstacle, ..Label::default() };
         }
         event
     }
@@ -135,6 +136,7 @@ impl DrawnEvent {
         let (captured, sent) = (outline.bytes.len(), outline.header.length);
         self.line = match &sighting.part {
             Part::Packet(packet) => shortened(&packet.to_string(), LINE_MAX),
+            part if part.lacks_key() => format!("{outline} is sealed, and --key FILE opens it"),
             _ => format!("{outline} cut by the capture: {captured} of {sent} bytes"),
         };
         if let Some(Event { step, .. }) = steps.iter().find(|step| step.receiver.is_some()).or(steps.first())
@@ -188,9 +190,7 @@ impl DrawnEvent {
                 (mark, false) => write!(text, " {mark}{low}\u{2013}{mark}{high}"),
             };
         }
-        if self.label.cut {
-            text.push_str(" (cut)");
-        }
+        text.push_str(self.label.obstacle);
         if self.count > 1 {
             let _ = write!(text, " \u{d7}{}", self.count);
         }

@@ -5,7 +5,7 @@
 
 use super::event::DrawnEvent;
 use super::gather::{ArrivalEvidence, Gathered};
-use crate::text::RelativeTime;
+use crate::text::{RelativeTime, short};
 use wire::Role;
 
 /// The least distance between two processes, and what is added between two roles, px.
@@ -241,18 +241,6 @@ fn nice(ns: f64) -> i128 {
 /// `1.055522 s`
 pub fn seconds(ns: i128) -> String {
     format!("{} s", RelativeTime(ns))
-}
-
-/// A duration in a suitable unit: `38.2 ms`.
-pub fn short(ns: i128) -> String {
-    let (value, unit) = match ns.unsigned_abs() {
-        0..1_000 => return format!("{ns} ns"),
-        1_000..1_000_000 => (ns as f64 / 1e3, "\u{b5}s"),
-        1_000_000..1_000_000_000 => (ns as f64 / 1e6, "ms"),
-        _ => (ns as f64 / 1e9, "s"),
-    };
-    let digits = if value >= 100.0 || value.fract() < 1e-9 { 0 } else { 1 };
-    format!("{value:.digits$} {unit}")
 }
 
 /// Computes where the arrows end. An inferred arrival is soon after the packet was sent, and before

@@ -3,9 +3,9 @@
 use super::escape::Escaped;
 use super::event::{DrawnEvent, Outcome, shortened};
 use super::gather::{ArrivalEvidence, Gathered, Participant};
-use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, Row, layout, seconds, short};
+use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, Row, layout, seconds};
 use crate::explain::ElectionVerb;
-use crate::text::TextBuffer;
+use crate::text::{TextBuffer, short};
 use std::collections::BTreeMap;
 use wire::{Kind, Role};
 

@@ -4,9 +4,9 @@ use super::event::Outcome;
 use super::gather::{ArrivalEvidence, Gathered, gather};
 use super::*;
 use crate::capture::Direction;
-use crate::capture::samples::run::{ACCEPTORS, Calm, PROPOSERS, SampleRun, small};
+use crate::capture::samples::run::{ACCEPTORS, PROPOSERS, SampleRun, small};
+use crate::capture::samples::{Heard, inputs, trace};
 use crate::dump::SenderId;
-use crate::explain::tests::inputs;
 use wire::Role;
 use wire::pcapng;
 
@@ -21,11 +21,16 @@ fn options(format: PictureFormat, title: &str) -> FlowOptions {
 }
 
 fn gathered(files: &[Vec<u8>], events_max: usize) -> Gathered {
-    gather(inputs(files), &FlowOptions { events_max, ..options(PictureFormat::Svg, "") }, &mut Calm).0
+    gather(
+        inputs(files),
+        &FlowOptions { events_max, ..options(PictureFormat::Svg, "") },
+        &mut Heard::default(),
+    )
+    .0
 }
 
 fn drawn(files: &[Vec<u8>], format: PictureFormat, title: &str) -> String {
-    flow(inputs(files), &options(format, title), &mut Calm).0
+    flow(inputs(files), &options(format, title), &mut Heard::default()).0
 }
 
 const A2: SenderId = SenderId { role: Role::Acceptor, id: 2 };
@@ -105,7 +110,7 @@ fn nobody_hears_anything_between_his_last_word_and_his_next_start() {
 fn filters_leave_lines_and_receivers_as_they_are() {
     let filter = Filter { kinds: vec![wire::Kind::Phase2a], since_ns: Some(1_500_000), ..Filter::default() };
     let options = FlowOptions { filter, ..options(PictureFormat::Svg, "") };
-    let (all, _) = gather(inputs(&[small(3).whole()]), &options, &mut Calm);
+    let (all, _) = gather(inputs(&[small(3).whole()]), &options, &mut Heard::default());
     assert_eq!((all.processes.len(), all.events.len()), (6, 2), "two 2a come after that time");
     assert_eq!(ways(&all, "2a i2").len(), 4);
     assert_eq!(all.led_before.map(|process| process.to_string()).as_deref(), Some("P1"));
@@ -126,7 +131,7 @@ fn the_trace_of_a_receiver_shows_when_it_came_and_what_was_lost() {
     let files = [run.whole(), trace];
     let mut named = inputs(&files);
     named[1].name = "A2.pcap".into();
-    let (all, _) = gather(named, &options(PictureFormat::Svg, ""), &mut Calm);
+    let (all, _) = gather(named, &options(PictureFormat::Svg, ""), &mut Heard::default());
     let way = |label| ways(&all, label).into_iter().find(|(who, _)| who == "A2").map(|(_, way)| way);
     assert_eq!(way("2a i0"), Some(ArrivalEvidence::Seen(1_015_000)));
     assert_eq!(way("2a i1"), Some(ArrivalEvidence::Lost(1)));
@@ -140,9 +145,7 @@ fn the_trace_of_a_receiver_shows_when_it_came_and_what_was_lost() {
 #[test]
 fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
     let run = small(2);
-    let mut trace = Vec::new();
-    pcapng::section(&mut trace, pcapng::APPLICATION);
-    pcapng::interface(&mut trace, "A2", "acceptor 2", 96);
+    let mut trace = trace("A2", 96);
     for (at, (us, ip)) in run.datagrams.iter().enumerate() {
         let mine = ip[28..].get(6..10) == Some(&[Role::Acceptor as u8, 0, 0, 2]);
         let port = |at: usize| u16::from_be_bytes([ip[at], ip[at + 1]]);

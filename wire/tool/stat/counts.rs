@@ -32,6 +32,12 @@ pub struct KindCounts {
     /// The packets that belong to a learner's comparison after an election, and their bytes.
     pub compared: u64,
     pub compared_bytes: u64,
+    pub load: Load,
+}
+
+/// What packets carry.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Load {
     /// The entries in 2a and value packets.
     pub entries: u64,
     pub entry_bytes: u64,
@@ -40,42 +46,30 @@ pub struct KindCounts {
     pub instances: u64,
 }
 
-impl KindCounts {
-    pub fn add(&mut self, other: &KindCounts) {
-        self.packets += other.packets;
-        self.bytes += other.bytes;
-        self.again += other.again;
-        self.repeats += other.repeats;
-        self.cut += other.cut;
-        self.compared += other.compared;
-        self.compared_bytes += other.compared_bytes;
+impl Load {
+    pub fn of(packet: &Packet) -> Load {
+        let mut load = Load::default();
+        match packet.body {
+            Body::Phase2a(_, batch) | Body::Repair(_, batch) => batch.entries().for_each(|entry| {
+                load.add(Load { entries: 1, entry_bytes: entry.piece.len() as u64, ..Load::default() });
+            }),
+            Body::Phase2b(_, _, ranges) => RangeRecord::all(ranges)
+                .for_each(|range| load.add(Load { ranges: 1, instances: range.len(), ..Load::default() })),
+            _ => {}
+        }
+        load
+    }
+
+    pub fn add(&mut self, other: Load) {
         self.entries += other.entries;
         self.entry_bytes += other.entry_bytes;
         self.ranges += other.ranges;
         self.instances = self.instances.saturating_add(other.instances);
     }
-
-    /// Counts the entries and votes in a packet.
-    pub fn carry(&mut self, packet: &Packet) {
-        match packet.body {
-            Body::Phase2a(_, batch) | Body::Repair(_, batch) => {
-                for entry in batch.entries() {
-                    self.entries += 1;
-                    self.entry_bytes += entry.piece.len() as u64;
-                }
-            }
-            Body::Phase2b(_, _, ranges) => {
-                for range in RangeRecord::all(ranges) {
-                    self.ranges += 1;
-                    self.instances = self.instances.saturating_add(range.len());
-                }
-            }
-            _ => {}
-        }
-    }
 }
 
 /// The counts of all captures.
+#[derive(Default)]
 pub struct PacketCounts {
     pub rows: BTreeMap<(SenderId, Kind), KindCounts>,
     senders: BTreeMap<SenderId, SenderCounts>,
@@ -130,7 +124,7 @@ pub struct Gap {
 
 impl PacketCounts {
     pub fn new(files: usize) -> PacketCounts {
-        PacketCounts { rows: BTreeMap::new(), senders: BTreeMap::new(), files, others: 0, old: 0 }
+        PacketCounts { files, ..PacketCounts::default() }
     }
 
     /// Counts a sighting. If no capture has shown the packet before, returns the row to which it
@@ -170,6 +164,11 @@ impl PacketCounts {
         row.bytes -= Bundle::packets(bundled).map(|one| one.bytes.len() as u64).sum::<u64>();
         row.cut += u64::from(!matches!(sighting.part, Part::Packet(_)));
         Some(row)
+    }
+
+    /// The sum of a count over the rows of these kinds.
+    pub fn sum(&self, kinds: impl Fn(Kind) -> bool, count: impl Fn(&KindCounts) -> u64) -> u64 {
+        self.rows.iter().filter(|((_, kind), _)| kinds(*kind)).map(|(_, row)| count(row)).sum()
     }
 
     /// The number of senders.

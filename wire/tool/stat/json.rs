@@ -1,6 +1,6 @@
 //! Prints the counts as one JSON object. wire/tool/json.md describes it.
 
-use super::hops::Distribution;
+use super::hops::NamedDistribution;
 use super::{Stat, repairs};
 use crate::dump::json::object::{self, Object};
 
@@ -20,20 +20,15 @@ pub fn json(stat: &Stat) -> String {
         object.number("repeats", row.repeats);
         object.number("again", row.again);
         object.number("cut", row.cut);
-        object.number("entries", row.entries);
-        object.number("entry_bytes", row.entry_bytes);
-        object.number("ranges", row.ranges);
-        object.number("instances", row.instances);
+        object.number("entries", row.load.entries);
+        object.number("entry_bytes", row.load.entry_bytes);
+        object.number("ranges", row.load.ranges);
+        object.number("instances", row.load.instances);
     });
-    let rows = stat.counts.rows.iter();
-    object.number(
-        "repair_bytes",
-        rows.filter(|((_, kind), _)| repairs(*kind))
-            .map(|(_, row)| row.bytes - row.compared_bytes)
-            .sum::<u64>(),
-    );
+    object.number("repair_bytes", stat.counts.sum(repairs, |row| row.bytes - row.compared_bytes));
     object.number("malformed", stat.malformed);
     object.number("cut_short", stat.cut_short);
+    object.number("sealed", stat.sealed);
     object.number("other_processes", stat.counts.others);
     object.number("too_late_to_tell", stat.counts.old);
     object.number("foreign_frames", stat.frames.foreign);
@@ -42,6 +37,12 @@ pub fn json(stat: &Stat) -> String {
     for spread in hops.sizes().into_iter().chain(hops.times()) {
         tell_spread(&mut object, spread);
     }
+    object.objects("longest_retries", &hops.longest_retries, |object, (step, retries)| {
+        object.text("step", step);
+        object.quoted("sender", retries.sender);
+        object.raw("from_ns", retries.from_ns);
+        object.raw("lasted_ns", retries.lasted_ns);
+    });
     object.number("quorum", stat.quorum as u64);
     object.number("instances_chosen", hops.chosen);
     object.number("instances_chosen_without_2a", hops.chosen_unseen);
@@ -71,7 +72,7 @@ pub fn json(stat: &Stat) -> String {
 }
 
 /// Prints a distribution, or null if it is empty.
-fn tell_spread(object: &mut Object, Distribution { key, values, .. }: &Distribution) {
+fn tell_spread(object: &mut Object, (key, _, values): NamedDistribution) {
     if values.is_empty() {
         return object.raw(key, "null");
     }

@@ -1,17 +1,13 @@
 //! What is counted of small runs made by hand.
 
 use super::*;
-use crate::capture::Capture;
-use crate::capture::samples::run::{Calm, SampleRun, small};
+use crate::capture::samples::run::{SampleRun, small};
+use crate::capture::samples::{Heard, inputs};
+use crate::explain::tests::{FIRST, Scene, adoption, lines_of};
 use wire::Role;
 
 fn counted(files: &[Vec<u8>]) -> Stat {
-    let input = |(at, file): (usize, &'static [u8])| CaptureInput {
-        name: format!("file {at}"),
-        stream: Box::new(Capture::new(file)),
-    };
-    let files = files.iter().map(|file| &*file.clone().leak());
-    stat(files.enumerate().map(input).collect(), &Filter::default(), &mut Calm)
+    stat(inputs(files), &Filter::default(), &mut Heard::default())
 }
 
 fn object(stat: &Stat) -> serde_json::Value {
@@ -47,6 +43,37 @@ fn every_packet_and_every_step_of_a_value_is_counted() {
 }
 
 #[test]
+fn an_adopted_value_has_waited_for_its_quorum_since_its_first_proposal() {
+    let waited_ms = |value| {
+        object(&counted(&[adoption(value).run.whole()]))["2a_to_quorum_ns"]["max"]
+            .as_u64()
+            .map(|ns| ns / 100_000_000 * 100)
+    };
+    assert_eq!((waited_ms("apple\n"), waited_ms("plum\n")), (Some(5000), Some(0)));
+}
+
+#[test]
+fn a_wait_for_a_leader_or_a_majority_shows_although_it_never_ends() {
+    let mut scene = Scene::default();
+    for _ in 0..4 {
+        scene.submit(0, &lines_of("")).propose(FIRST, 0, &lines_of("apple\n")).after(999_800);
+    }
+    let expected = serde_json::json!([
+        {"step": "accept", "sender": "P1", "from_ns": 100_000, "lasted_ns": 3_000_000_000u64},
+        {"step": "question", "sender": "C1", "from_ns": 0, "lasted_ns": 3_000_000_000u64},
+    ]);
+    let stat = counted(&[scene.run.whole()]);
+    assert_eq!(object(&stat)["longest_retries"], expected);
+    assert_eq!(text(&stat).matches(" 3.00 s\n").count(), 2, "{}", text(&stat));
+}
+
+#[test]
+fn sealed_packets_are_named_in_place_of_a_number_of_values() {
+    let text = text(&counted(&[adoption("apple\n").sealed()]));
+    assert!(text.contains("8 sealed") && text.contains("--key FILE") && !text.contains("0 values"), "{text}");
+}
+
+#[test]
 fn repeats_are_told_from_packets_sighted_again() {
     let mut run = small(2);
     run.propose(5_000, 1, 1, b"value\n");
@@ -55,9 +82,9 @@ fn repeats_are_told_from_packets_sighted_again() {
     let stat = counted(&[run.whole()]);
     let row = stat.counts.rows[&(SenderId { role: Role::Proposer, id: 1 }, Kind::Phase2a)];
     assert_eq!((row.packets, row.repeats, row.again), (3, 1, 1));
-    assert_eq!((row.entries, row.entry_bytes), (3, 18));
+    assert_eq!((row.load.entries, row.load.entry_bytes), (3, 18));
     let row = stat.counts.rows[&(SenderId { role: Role::Acceptor, id: 3 }, Kind::Phase2b)];
-    assert_eq!((row.ranges, row.instances), (2, 2));
+    assert_eq!((row.load.ranges, row.load.instances), (2, 2));
 }
 
 #[test]

@@ -1,34 +1,26 @@
 //! Prints the counts as tables.
 
 use super::counts::KindCounts;
-use super::hops::Distribution;
+use super::hops::{NamedDistribution, Retries};
 use super::{Leads, Stat, repairs};
 use crate::dump::SenderId;
-use crate::text::{RelativeTime, TextBuffer, cut_advice};
+use crate::text::{RelativeTime, TextBuffer, plural, short};
 use hdrhistogram::Histogram;
+use wire::Kind;
 
 /// A line of cells.
 type Cells = Vec<String>;
 
 /// All tables, without those that would be empty.
 pub fn text(stat: &Stat) -> String {
-    let mut sections = vec![head(stat)];
-    if stat.counts.rows.is_empty() {
-        return sections.remove(0);
-    }
-    sections.push(packets(stat));
-    sections.push(repair(stat));
-    sections.push(sizes(stat));
-    sections.push(times(stat));
-    sections.push(over_time(stat));
-    sections.push(leaders(stat));
-    sections.push(gaps(stat));
-    sections.retain(|section| !section.is_empty());
-    sections.join("\n")
+    let sections = [head, packets, repair, sizes, times, retries, over_time, leaders, gaps];
+    let shown = if stat.counts.rows.is_empty() { &sections[..1] } else { &sections };
+    let texts = shown.iter().map(|section| section(stat)).filter(|text| !text.is_empty());
+    texts.collect::<Vec<_>>().join("\n")
 }
 
 fn head(stat: &Stat) -> String {
-    let all = total(stat.counts.rows.values());
+    let all = total(stat);
     let (first, last) = stat.span_ns.unwrap_or_default();
     let mut text = TextBuffer::default();
     writeln!(
@@ -48,10 +40,8 @@ fn head(stat: &Stat) -> String {
     };
     also(stat.malformed, "malformed: begin as a packet of ours and are none");
     also(stat.cut_short, "cut by the capture within their header: counted nowhere below");
-    also(
-        all.cut,
-        "cut by the capture, or sealed: counted by their unchecked headers, what they say is not known",
-    );
+    also(stat.sealed, "sealed: only their headers are counted; --key FILE is missing, or names another key");
+    also(all.cut - stat.sealed, "cut by the capture: counted by their unchecked headers");
     also(stat.counts.others, "sightings of packets of further processes: counted nowhere below");
     also(
         stat.counts.old,
@@ -63,7 +53,7 @@ fn head(stat: &Stat) -> String {
 }
 
 fn packets(stat: &Stat) -> String {
-    let all = total(stat.counts.rows.values());
+    let all = total(stat);
     let mut rows = Vec::new();
     let mut last: Option<SenderId> = None;
     let row = |name: String, row: &KindCounts| {
@@ -71,20 +61,14 @@ fn packets(stat: &Stat) -> String {
         let counts = [row.packets, row.bytes].map(number);
         let rest = [row.repeats, row.again, row.cut]
             .map(|count| if count == 0 { "-".into() } else { number(count) });
-        let mut cells = vec![name];
-        cells.extend(counts);
-        cells.push(share);
-        cells.extend(rest);
-        cells.push(carried(row));
-        cells
+        [&[name][..], &counts, &[share], &rest, &[carried(row)]].concat()
     };
     for ((sender, kind), counted) in &stat.counts.rows {
         let name = if last == Some(*sender) { String::new() } else { sender.to_string() };
         last = Some(*sender);
         rows.push(row(format!("{name:<7}{kind}"), counted));
     }
-    // Entries and votes do not add up.
-    rows.push(row("all".into(), &KindCounts { entries: 0, ranges: 0, ..all }));
+    rows.push(row("all".into(), &all));
     let note = "\
 repeats: a 2a of an instance, or a submit of an entry, that was sent before in another packet (in the same ballot)
 again:   the same packet once more in one capture; on loopback, a bridge or `-i any` that is each interface and
@@ -96,31 +80,25 @@ again:   the same packet once more in one capture; on loopback, a bridge or `-i 
 /// The mean content of the packets of a row.
 fn carried(row: &KindCounts) -> String {
     let each = |count: u64| count as f64 / (row.packets - row.cut).max(1) as f64;
-    if row.entries > 0 {
-        format!("{:.1} entries, {:.0} bytes", each(row.entries), each(row.entry_bytes))
-    } else if row.ranges > 0 {
-        format!("{:.1} ranges, {:.1} votes", each(row.ranges), each(row.instances))
+    if row.load.entries > 0 {
+        format!("{:.1} entries, {:.0} bytes", each(row.load.entries), each(row.load.entry_bytes))
+    } else if row.load.ranges > 0 {
+        format!("{:.1} ranges, {:.1} votes", each(row.load.ranges), each(row.load.instances))
     } else {
         "-".into()
     }
 }
 
 fn repair(stat: &Stat) -> String {
-    let all = total(stat.counts.rows.values());
-    let of = |sort: fn(wire::Kind) -> bool| {
-        total(stat.counts.rows.iter().filter(|((_, kind), _)| sort(*kind)).map(|(_, row)| row))
-    };
-    let repair = of(repairs);
-    let share = 100.0 * (repair.bytes - repair.compared_bytes) as f64 / all.bytes.max(1) as f64;
-    let count = |row: KindCounts| number(row.packets - row.compared);
-    let mut text = format!(
-        "repairs: {} catch-up, {} fetch, {} value; {share:.1} % of the bytes\n",
-        count(of(|kind| kind == wire::Kind::CatchUp)),
-        count(of(|kind| kind == wire::Kind::Fetch)),
-        count(of(|kind| kind.whole() == wire::Kind::Repair)),
-    );
-    if repair.compared > 0 {
-        let (compared, plural) = (number(repair.compared), plural(repair.compared));
+    let bytes = stat.counts.sum(repairs, |row| row.bytes - row.compared_bytes);
+    let share = 100.0 * bytes as f64 / total(stat).bytes.max(1) as f64;
+    let [catch_up, fetch, value] = [Kind::CatchUp, Kind::Fetch, Kind::Repair]
+        .map(|sort| number(stat.counts.sum(|kind| kind.whole() == sort, |row| row.packets - row.compared)));
+    let mut text =
+        format!("repairs: {catch_up} catch-up, {fetch} fetch, {value} value; {share:.1} % of the bytes\n");
+    let compared = stat.counts.sum(repairs, |row| row.compared);
+    if compared > 0 {
+        let (compared, plural) = (number(compared), plural(compared));
         text += &format!(
             "comparisons: {compared} packet{plural}, with which learners check a new leader's log\n"
         );
@@ -139,8 +117,8 @@ fn sizes(stat: &Stat) -> String {
 
 fn times(stat: &Stat) -> String {
     let rows = spreads(stat.hops.times(), |times| {
-        let at = |share| short(times.value_at_quantile(share));
-        vec![at(0.5), at(0.99), short(times.max()), number(times.len())]
+        let at = |share| short(times.value_at_quantile(share).into());
+        vec![at(0.5), at(0.99), short(times.max().into()), number(times.len())]
     });
     let mut text = table(&["times", "p50", "p99", "max", "count"], &rows);
     if !text.is_empty() {
@@ -150,10 +128,20 @@ fn times(stat: &Stat) -> String {
     text
 }
 
+fn retries(stat: &Stat) -> String {
+    let row = |(&step, retries): (&&str, &Retries)| {
+        let name = if step == "question" { "a client's question for a leader" } else { step };
+        let from = format!("{} s", RelativeTime(retries.from_ns));
+        vec![name.to_owned(), retries.sender.to_string(), from, short(retries.lasted_ns)]
+    };
+    let rows: Vec<Cells> = stat.hops.longest_retries.iter().map(row).collect();
+    table(&["longest retries", "sender", "from", "lasted"], &rows)
+}
+
 /// A row for each distribution that is not empty.
-fn spreads(all: [&Distribution; 5], cells: impl Fn(&Histogram<u64>) -> Cells) -> Vec<Cells> {
-    let measured = all.into_iter().filter(|spread| !spread.values.is_empty());
-    measured.map(|spread| [vec![spread.name.to_owned()], cells(&spread.values)].concat()).collect()
+fn spreads(all: [NamedDistribution; 5], cells: impl Fn(&Histogram<u64>) -> Cells) -> Vec<Cells> {
+    let measured = all.into_iter().filter(|(_, _, values)| !values.is_empty());
+    measured.map(|(_, name, values)| [vec![name.to_owned()], cells(values)].concat()).collect()
 }
 
 fn over_time(stat: &Stat) -> String {
@@ -161,11 +149,14 @@ fn over_time(stat: &Stat) -> String {
     let mut text = TextBuffer::default();
     let (packets, values) = (&stat.packets, &stat.values);
     let most = |counts: &[u64]| number(counts.iter().copied().max().unwrap_or_default());
-    writeln!(text, "over time: a column is {}", short(packets.piece_ns() as u64));
+    writeln!(text, "over time: a column is {}", short(packets.piece_ns()));
     writeln!(text, "packets  |{}|  at most {}", packets.line(), most(packets.counts()));
     writeln!(text, "values   |{}|  at most {}", values.line(), most(values.counts()));
-    let quorum = stat.quorum;
-    let values = match (hops.values, hops.chosen_unseen) {
+    if stat.sealed > 0 && hops.chosen == 0 {
+        return text.0 + "values, decisions and their times are unknown, because the packets are sealed\n";
+    }
+    let (quorum, cut_votes) = (stat.quorum, stat.counts.sum(|kind| kind == Kind::Phase2b, |row| row.cut));
+    let values = match (hops.values, hops.chosen_unseen + stat.sealed + cut_votes) {
         (count, 0) => format!("{} value{}", number(count), plural(count)),
         (0, _) => "an unknown number of values".into(),
         (count, _) => format!("at least {} value{}", number(count), plural(count)),
@@ -183,9 +174,6 @@ fn over_time(stat: &Stat) -> String {
             text,
             "of {unseen} of these instances the 2a is not to be seen, or not whole, so neither how many values it held"
         );
-    }
-    if stat.frames.truncated > 0 {
-        writeln!(text, "{}", cut_advice());
     }
     text.0
 }
@@ -235,11 +223,12 @@ lost:    of what other captures show on its way to an address that this one hear
     table(&heads, &rows) + note
 }
 
-fn total<'a>(rows: impl Iterator<Item = &'a KindCounts>) -> KindCounts {
-    rows.fold(KindCounts::default(), |mut sum, row| {
-        sum.add(row);
-        sum
-    })
+/// The sums of the columns. Entries and votes do not add up.
+fn total(stat: &Stat) -> KindCounts {
+    let sum = |count: fn(&KindCounts) -> u64| stat.counts.sum(|_| true, count);
+    let (packets, bytes, cut) = (sum(|row| row.packets), sum(|row| row.bytes), sum(|row| row.cut));
+    let (repeats, again) = (sum(|row| row.repeats), sum(|row| row.again));
+    KindCounts { packets, bytes, again, repeats, cut, ..KindCounts::default() }
 }
 
 /// A table whose first column is aligned left and all others right. Empty if there are no rows.
@@ -265,10 +254,6 @@ fn table(heads: &[&str], rows: &[Cells]) -> String {
     text
 }
 
-fn plural(count: u64) -> &'static str {
-    if count == 1 { "" } else { "s" }
-}
-
 /// A number with its digits in groups of three.
 fn number(value: impl Into<u64>) -> String {
     let digits = value.into().to_string();
@@ -280,20 +265,4 @@ fn number(value: impl Into<u64>) -> String {
         text.push(digit);
     }
     text
-}
-
-/// A duration with three significant digits, in a suitable unit.
-fn short(ns: u64) -> String {
-    let (value, unit) = match ns {
-        0..1_000 => return format!("{ns} ns"),
-        1_000..1_000_000 => (ns as f64 / 1e3, "\u{b5}s"),
-        1_000_000..1_000_000_000 => (ns as f64 / 1e6, "ms"),
-        _ => (ns as f64 / 1e9, "s"),
-    };
-    let decimals = match value {
-        100.0.. => 0,
-        10.0.. => 1,
-        _ => 2,
-    };
-    format!("{value:.decimals$} {unit}")
 }

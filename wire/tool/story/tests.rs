@@ -1,26 +1,14 @@
 //! Stories of small runs.
 
 use super::*;
-use crate::capture::samples::run::Calm;
-use crate::explain::tests::{FIRST, SECOND, Scene, inputs, lines_of, steps};
-use wire::{Ack, AckRecord, Role};
-use zerocopy::{FromZeros, IntoBytes};
-
-fn acknowledge(scene: &mut Scene, until: u64) -> &mut Scene {
-    let (client, incarnation, until) = (1.into(), 7.into(), until.into());
-    let record = AckRecord {
-        client,
-        incarnation,
-        decided_until: until,
-        received_until: until,
-        ..AckRecord::new_zeroed()
-    };
-    scene.send((Role::Proposer, 1), 0, &Ack::new_zeroed(), &[record.as_bytes()])
-}
+use crate::capture::samples::{Heard, inputs};
+use crate::explain::tests::{FIRST, SECOND, Scene, lines_of, steps};
+use wire::{EntryHeader, Phase2a, Role};
+use zerocopy::IntoBytes;
 
 fn story_of(file: Vec<u8>, subject: Subject) -> String {
-    let files = [file];
-    tell(inputs(&files), subject, &find(inputs(&files), subject, &mut Calm), &mut Calm)
+    let (files, host) = ([file], &mut Heard::default());
+    tell(inputs(&files), subject, &find(inputs(&files), subject, host), host)
 }
 
 #[track_caller]
@@ -39,7 +27,7 @@ fn an_instance_is_told_with_the_election_that_it_waited_for_and_the_time_of_each
         .prepare(SECOND)
         .propose(SECOND, 0, &other)
         .propose(SECOND, 1, &apple);
-    acknowledge(scene.vote(1, SECOND, 0..2).vote(1, SECOND, 0..2).vote(3, SECOND, 1..2), 2);
+    scene.vote(1, SECOND, 0..2).vote(1, SECOND, 0..2).vote(3, SECOND, 1..2).acknowledge(2);
     let times = [
         "0.000300 s  submit → 2a",
         "0.000300 s  2a → decision",
@@ -70,6 +58,23 @@ fn what_the_capture_does_not_show_is_said() {
         story_of(scene.run.whole(), Subject::Instance(2)),
         "nothing about instance 2 is in the capture\n"
     );
+    assert!(story_of(scene.sealed(), Subject::Instance(1)).contains("without --key FILE"));
+}
+
+#[test]
+fn a_value_is_followed_only_in_the_latest_start_of_its_client() {
+    let mut scene = Scene::default();
+    scene.submit(0, &lines_of("apple\n")).propose(FIRST, 0, &lines_of("apple\n")).after(5_000_000);
+    scene.send((Role::Client, 1), 0, &wire::Submit::new(8, 0), &[b"plum\n"]);
+    let entry = EntryHeader::new(1, 8, 0, 5);
+    scene.send((Role::Proposer, 2), 0, &Phase2a::new(0, 0, 2), &[entry.as_bytes(), b"plum\n"]);
+    scene.vote(1, SECOND, 0..1).vote(2, SECOND, 0..1);
+    let parts =
+        ["0.000100 s  submit → 2a", "0.000200 s  2a → decision", "latest of 2 starts", "--instance 0 shows"];
+    assert_eq!(
+        assert_tells(&scene, Subject::Value { client: 1, number: 0 }, &parts).matches("  submit    ").count(),
+        1
+    );
 }
 
 #[test]
@@ -77,7 +82,7 @@ fn a_value_in_pieces_is_followed_through_all_its_instances_and_no_other() {
     let (mut scene, value) = (Scene::default(), Subject::Value { client: 1, number: 3 });
     let (first, last) = (lines_of("begins"), lines_of(" and ends\n"));
     scene.submit(3, &first).propose(FIRST, 3, &first).vote(1, FIRST, 3..4).vote(2, FIRST, 3..4);
-    acknowledge(scene.propose(FIRST, 4, &last).propose(FIRST, 5, &lines_of("other\n")), 4);
+    scene.propose(FIRST, 4, &last).propose(FIRST, 5, &lines_of("other\n")).acknowledge(4);
     let parts =
         ["in 2 instances, from 3 to 4", "takes 2 entries", "shows no decision of all", "shows no ack of all"];
     assert!(!assert_tells(&scene, value, &parts).contains("other"));
@@ -89,10 +94,10 @@ fn a_value_in_pieces_is_followed_through_all_its_instances_and_no_other() {
 fn of_two_batches_proposed_for_an_instance_the_decided_one_is_timed() {
     let mut scene = Scene::default();
     scene.propose(FIRST, 1, &lines_of("apple\n"));
-    let entry = wire::EntryHeader::new(1, 7, 0, 5);
+    let entry = EntryHeader::new(1, 7, 0, 5);
     scene.submit(0, &lines_of("plum\n"));
-    scene.send((Role::Proposer, 2), 0, &wire::Phase2a::new(1, 0, 2), &[entry.as_bytes(), b"plum\n"]);
-    acknowledge(scene.vote(1, SECOND, 1..2).vote(2, SECOND, 1..2), 1);
+    scene.send((Role::Proposer, 2), 0, &Phase2a::new(1, 0, 2), &[entry.as_bytes(), b"plum\n"]);
+    scene.vote(1, SECOND, 1..2).vote(2, SECOND, 1..2).acknowledge(1);
     let times = ["0.000100 s  submit → 2a", "0.000200 s  2a → decision", "0.000100 s  decision → ack"];
     assert_tells(&scene, Subject::Instance(1), &times);
 }

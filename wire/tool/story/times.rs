@@ -73,8 +73,12 @@ impl StepTimes {
         };
         let decision_of =
             |entry| decided().filter(|one| one.entries.contains(entry)).filter_map(|one| one.decided).min();
-        let same =
-            self.proposals.values().filter(|one| chosen.is_none_or(|chosen| chosen.entries == one.entries));
+        // An instance may also have had proposals of other values.
+        let same = self.proposals.values().filter(|one| match (chosen, subject) {
+            (Some(chosen), _) => chosen.entries == one.entries,
+            (None, Subject::Instance(_)) => true,
+            (None, Subject::Value { .. }) => one.entries.iter().any(|entry| scope.entries.contains(entry)),
+        });
         [
             entries.iter().filter_map(|entry| self.submitted.get(entry)).min().copied(),
             same.filter_map(|proposal| proposal.proposed).min(),

@@ -1,14 +1,14 @@
 //! A run of a small cluster made by hand: a client, a proposer, three acceptors, a learner, all on
 //! one host.
 
-use super::{ByteOrder, LinkType, PcapFile, frame};
+use super::{ByteOrder, LinkType, PcapFile, encoded};
 use etherparse::PacketBuilder;
-use wire::FixedBody;
-use wire::Room;
+use std::collections::BTreeMap;
 use wire::{
-    Ack, AckRecord, Ballot, EntryHeader, Hello, Layout, PACKET_MAX, Phase2a, Phase2b, ProcessId, Range,
-    RangeRecord, Role, Stamp, Submit, encode,
+    Ack, AckRecord, Ballot, EntryHeader, FixedBody, Hello, Phase2a, Phase2b, ProcessId, Range, RangeRecord,
+    Role, Stamp, Submit, Watermark,
 };
+use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
 
 pub const CLIENTS: u16 = 5000;
@@ -20,7 +20,7 @@ pub const LEARNERS: u16 = 8000;
 #[derive(Clone, Default)]
 pub struct SampleRun {
     pub datagrams: Vec<(u32, Vec<u8>)>,
-    sequences: Vec<(Role, u16, u64)>,
+    sequences: BTreeMap<(Role, u16), u64>,
     /// How many times everybody has started again.
     pub starts: u64,
 }
@@ -36,22 +36,13 @@ impl SampleRun {
         body: &B,
         tail: &[&[u8]],
     ) {
-        let known = self.sequences.iter_mut().find(|known| (known.0, known.1) == (role, id));
-        let sequence = match known {
-            Some((.., next)) => std::mem::replace(next, *next + 1),
-            None => {
-                self.sequences.push((role, id, 1));
-                0
-            }
-        };
-        let mut buffer = [0; PACKET_MAX];
-        let layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
+        let sequence = *self.sequences.entry((role, id)).and_modify(|last| *last += 1).or_default();
         let sender = ProcessId { role, id, incarnation: 7 + self.starts };
-        let length = encode(&mut buffer, layout, sender, Stamp { sequence, log: 9, flags }, body, tail);
+        let packet = encoded(sender, Stamp { sequence, log: 9, flags }, body, tail);
         let port = 40_000 + 100 * role as u16 + id;
         let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(port, group);
         let mut ip = Vec::new();
-        builder.write(&mut ip, &buffer[..length]).expect("a vector takes it");
+        builder.write(&mut ip, &packet).expect("a vector takes it");
         self.datagrams.push((us, ip));
     }
 
@@ -68,11 +59,7 @@ impl SampleRun {
         for acceptor in 1..=3 {
             self.vote(us + 19 + u32::from(acceptor), acceptor, Range::new(number, number + 1));
         }
-        let mut record = AckRecord::new_zeroed();
-        record.client = 1.into();
-        record.incarnation = 7.into();
-        record.decided_until = (number + 1).into();
-        record.received_until = (number + 1).into();
+        let record = acknowledgement(7, number + 1);
         let ack = Ack { ballot: Ballot::new(1, 1, 7).into(), heard: 7.into(), blank: 0.into() };
         self.send(us + 30, (Role::Proposer, 1), wire::flags::LEADING, CLIENTS, &ack, &[record.as_bytes()]);
     }
@@ -84,16 +71,8 @@ impl SampleRun {
     }
 
     pub fn vote(&mut self, us: u32, acceptor: u16, range: Range) {
-        let body = Phase2b {
-            ballot: Ballot::new(1, 1, 7).into(),
-            decided_until: 0.into(),
-            complete_until: 0.into(),
-            room: Room { read_until: 0.into(), space: 425_984.into(), drops: 0.into() },
-            life: (10 + u64::from(acceptor)).into(),
-            lives: 3.into(),
-            heard_until: [0; 6],
-        };
-        let lives = [11u64, 12, 13].map(zerocopy::byteorder::big_endian::U64::new);
+        let (body, lives) =
+            (vote(Ballot::new(1, 1, 7), 10 + u64::from(acceptor), 3), [11, 12, 13].map(U64::new));
         let record = RangeRecord::new(range);
         let tail = [lives.as_bytes(), record.as_bytes()];
         self.send(us, (Role::Acceptor, acceptor), 0, LEARNERS, &body, &tail);
@@ -106,7 +85,7 @@ impl SampleRun {
         let file = PcapFile::new(ByteOrder::Little, PcapFile::US, LinkType::IPV4);
         let add = |file: PcapFile, (_, (us, ip)): (usize, &(u32, Vec<u8>))| {
             let us = us + late_us;
-            file.record((1000 + us / 1_000_000, us % 1_000_000), &frame(LinkType::IPV4, ip), snap)
+            file.record((1000 + us / 1_000_000, us % 1_000_000), ip, snap)
         };
         kept.fold(file, add).bytes
     }
@@ -137,15 +116,17 @@ pub fn small(values: u64) -> SampleRun {
     run
 }
 
-/// For captures that may not fail, and need not be waited for.
-pub struct Calm;
+/// The body of a 2b from this life, which lists so many lives.
+pub fn vote(ballot: Ballot, life: u64, lives: u16) -> Phase2b {
+    Phase2b { ballot: ballot.into(), life: life.into(), lives: lives.into(), ..Phase2b::new_zeroed() }
+}
 
-impl crate::dump::Host for Calm {
-    fn failed(&mut self, name: &str, error: crate::capture::CaptureError) {
-        panic!("{name}: {error}");
-    }
+pub fn watermark(ballot: Ballot, until: u64) -> Watermark {
+    Watermark { ballot: ballot.into(), decided_until: until.into(), proposed_until: until.into() }
+}
 
-    fn wait(&mut self) -> bool {
-        false
-    }
+/// It tells client 1 that the entries of this session are decided below `until`.
+pub fn acknowledgement(session: u64, until: u64) -> AckRecord {
+    let (client, incarnation, until) = (1.into(), session.into(), until.into());
+    AckRecord { client, incarnation, decided_until: until, received_until: until, ..AckRecord::new_zeroed() }
 }

@@ -33,9 +33,8 @@ fn a_promise_outlives_a_restart_in_one_life_and_not_the_beginning_of_another() {
     let run = |life: u64| {
         let mut bench = Bench::new();
         bench.votes(1, ballot(2, 2), &[]);
-        let body = Phase2b { ballot: ballot(1, 1).into(), life: life.into(), ..Phase2b::new_zeroed() };
         let again = ProcessId { role: Role::Acceptor, id: 1, incarnation: FIRST + 1 };
-        bench.sends(again, 0, &body, &[]);
+        bench.sends(again, 0, &vote(ballot(1, 1), life, 0), &[]);
         bench.checker.finish()
     };
     assert!(run(FIRST).breaks(Rule::Promises));
@@ -79,8 +78,7 @@ fn a_1b_that_leaves_out_a_vote_or_names_a_lower_ballot_for_it_is_a_violation() {
 fn who_knows_that_its_life_is_over_must_not_vote_from_it() {
     let mut bench = Bench::new();
     let lives = [FIRST + 9, 0, 0].map(U64::new);
-    let body = Phase2b { life: FIRST.into(), lives: 3.into(), ..Phase2b::new_zeroed() };
-    bench.acceptor(1, &body, &[lives.as_bytes()]);
+    bench.acceptor(1, &vote(Ballot::ZERO, FIRST, 3), &[lives.as_bytes()]);
     bench.breaks(Rule::Lives);
 }
 
@@ -104,14 +102,8 @@ fn a_life_that_nobody_let_in_must_not_vote() {
             bench.acceptor(*id, &body, &[lives.as_bytes()]);
         }
         let lives = [0, 0, 500].map(U64::new);
-        let body = Phase2b {
-            ballot: ballot(1, 1).into(),
-            life: 500.into(),
-            lives: 3.into(),
-            ..Phase2b::new_zeroed()
-        };
         let again = ProcessId { role: Role::Acceptor, id: 3, incarnation: 500 };
-        bench.sends(again, 0, &body, &[lives.as_bytes()]);
+        bench.sends(again, 0, &vote(ballot(1, 1), 500, 3), &[lives.as_bytes()]);
         bench
     };
     run(&[1, 2], &[]).gives_no_alarm();
@@ -124,7 +116,6 @@ fn more_acceptors_than_the_set_holds_are_a_violation() {
     let mut bench = Bench::new();
     (1..=3).for_each(|id| drop(bench.votes(id, ballot(1, 1), &[])));
     let lives = [FIRST, 0, 0].map(U64::new);
-    let body = Phase2b { life: FIRST.into(), lives: 3.into(), ..Phase2b::new_zeroed() };
-    bench.acceptor(4, &body, &[lives.as_bytes()]);
+    bench.acceptor(4, &vote(Ballot::ZERO, FIRST, 3), &[lives.as_bytes()]);
     bench.breaks(Rule::Set);
 }

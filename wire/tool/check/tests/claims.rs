@@ -52,8 +52,7 @@ fn the_votes_of_an_acceptor_that_starts_again_and_again_hide_nobody_elses() {
     let lives = [FIRST, 0, 0].map(U64::new);
     let range = RangeRecord::new(Range::new(0, 1));
     let ballot = ballot(1, 1);
-    let body =
-        Phase2b { ballot: ballot.into(), life: FIRST.into(), lives: 3.into(), ..Phase2b::new_zeroed() };
+    let body = vote(ballot, FIRST, 3);
     for start in 0..50 {
         let acceptor = ProcessId { role: Role::Acceptor, id: 1, incarnation: FIRST + start };
         bench.sends(acceptor, 0, &body, &[lives.as_bytes(), range.as_bytes()]);
@@ -66,35 +65,26 @@ fn the_votes_of_an_acceptor_that_starts_again_and_again_hide_nobody_elses() {
 
 #[test]
 fn a_claim_before_its_proof_is_a_violation_only_where_the_order_is_known() {
-    let run = |mut bench: Bench| {
-        bench.proposes(1, 1, 0, "a");
-        (2..=3).for_each(|id| drop(bench.votes(id, ballot(1, 1), &[])));
-        bench.votes(1, ballot(1, 1), &[(0, 1)]);
+    let run = |order| {
+        let mut bench = Bench::with_one_vote(order);
         bench.decided(1, 1, 1);
         bench.votes(2, ballot(1, 1), &[(0, 1)]);
         bench
     };
-    run(Bench::new()).breaks(Rule::Decided);
-    run(Bench::in_any_order()).gives_no_alarm();
+    run(Order::AsHappened).breaks(Rule::Decided);
+    run(Order::Unknown).gives_no_alarm();
 }
 
 #[test]
 fn a_claim_without_proof_is_a_violation_in_any_order_too() {
-    let mut bench = Bench::in_any_order();
-    bench.proposes(1, 1, 0, "a");
-    (1..=3).for_each(|id| drop(bench.votes(id, ballot(1, 1), &[])));
-    bench.votes(1, ballot(1, 1), &[(0, 1)]);
+    let mut bench = Bench::with_one_vote(Order::Unknown);
     bench.decided(1, 1, 1);
     bench.breaks(Rule::Decided);
 }
 
 #[test]
 fn a_missing_packet_of_an_acceptor_may_have_been_the_vote() {
-    let mut bench = Bench::new();
-    bench.proposes(1, 1, 0, "a");
-    bench.votes(1, ballot(1, 1), &[(0, 1)]);
-    bench.votes(2, ballot(1, 1), &[]);
-    bench.votes(3, ballot(1, 1), &[]);
+    let mut bench = Bench::with_one_vote(Order::AsHappened);
     bench.misses(Role::Acceptor, 2);
     bench.decided(1, 1, 1);
     bench.cannot_judge(Rule::Decided);
@@ -102,11 +92,7 @@ fn a_missing_packet_of_an_acceptor_may_have_been_the_vote() {
 
 #[test]
 fn the_last_packets_of_one_that_is_not_heard_any_more_may_be_missing() {
-    let mut bench = Bench::new();
-    bench.proposes(1, 1, 0, "a");
-    bench.votes(1, ballot(1, 1), &[(0, 1)]);
-    bench.votes(2, ballot(1, 1), &[]);
-    bench.votes(3, ballot(1, 1), &[]);
+    let mut bench = Bench::with_one_vote(Order::AsHappened);
     bench.decided(1, 1, 1);
     let report = bench.checker.finish();
     assert!(report.is_fine() && !report.unjudged.is_empty(), "{}", report.text(&[]));
@@ -115,11 +101,7 @@ fn the_last_packets_of_one_that_is_not_heard_any_more_may_be_missing() {
 #[test]
 fn a_long_silence_is_one_only_where_the_capture_misses_nothing() {
     let silent = || {
-        let mut bench = Bench::new();
-        bench.proposes(1, 1, 0, "a");
-        bench.votes(1, ballot(1, 1), &[(0, 1)]);
-        bench.votes(2, ballot(1, 1), &[]);
-        bench.votes(3, ballot(1, 1), &[]);
+        let mut bench = Bench::with_one_vote(Order::AsHappened);
         bench.frame += 11_000; // 11 s
         bench
     };
@@ -162,14 +144,7 @@ fn an_ack_before_the_decision_of_its_entry_is_a_violation() {
         let mut bench = Bench::with_one_decided();
         bench.proposes(1, 1, 1, "b");
         bench.votes(2, ballot(1, 1), &[(1, 2)]);
-        let record = AckRecord {
-            client: 1.into(),
-            incarnation: 9.into(),
-            decided_until: until.into(),
-            received_until: until.into(),
-            ..AckRecord::new_zeroed()
-        };
-        bench.proposer(1, &Ack::new_zeroed(), &[record.as_bytes()]);
+        bench.proposer(1, &Ack::new_zeroed(), &[acknowledgement(9, until).as_bytes()]);
         bench
     };
     run(1).gives_no_alarm();

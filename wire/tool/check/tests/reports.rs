@@ -43,13 +43,7 @@ fn acknowledgements_of_what_the_capture_cut_off_are_told_to_be_unjudged() {
     bench.proposes(1, 1, 0, "a");
     bench.snap = usize::MAX;
     (1..=3).for_each(|id| drop(bench.votes(id, ballot(1, 1), &[(0, 1)])));
-    let record = AckRecord {
-        client: 1.into(),
-        incarnation: FIRST.into(),
-        decided_until: 1.into(),
-        received_until: 1.into(),
-        ..AckRecord::new_zeroed()
-    };
+    let record = acknowledgement(FIRST, 1);
     bench.proposer(1, &Ack { ballot: ballot(1, 1).into(), ..Ack::new_zeroed() }, &[record.as_bytes()]);
     let report = bench.checker.finish();
     let why = "acknowledgements: the capture does not show all that instance 0 decided";

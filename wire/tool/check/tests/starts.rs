@@ -10,15 +10,7 @@ fn a_watermark_that_falls_is_a_violation_and_one_that_was_overtaken_is_not() {
     bench.breaks(Rule::Watermarks);
 
     let mut sender = Bench::without_founding(Order::Unknown);
-    let mark = |bench: &mut Bench, until: u64| {
-        let body = Watermark {
-            ballot: ballot(1, 1).into(),
-            decided_until: until.into(),
-            proposed_until: until.into(),
-        };
-        bench.proposer(1, &body, &[])
-    };
-    let (four, five) = (mark(&mut sender, 4), mark(&mut sender, 5));
+    let (four, five) = (sender.decided(1, 1, 4), sender.decided(1, 1, 5));
     let mut bench = Bench::without_founding(Order::Unknown);
     bench.captured(&five);
     bench.captured(&four);

@@ -107,7 +107,7 @@ fn where_the_order_is_known_a_vote_comes_after_its_proposal() {
         bench
     };
     run(Bench::new()).breaks(Rule::Proposed);
-    run(Bench::in_any_order()).gives_no_alarm();
+    run(Bench::founded(Order::Unknown)).gives_no_alarm();
 }
 
 #[test]

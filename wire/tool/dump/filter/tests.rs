@@ -60,45 +60,10 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
     let none: Vec<String> = Vec::new();
     assert_eq!(of(3, 2), none);
     assert_eq!(of(0, 0), none, "nothing promised is no ballot");
-    let all = wanted(&Filter::default());
-    let without = [
-        "L1 hello",
-        "A2 hello",
-        "C1 submit",
-        "L1 catch-up",
-        "A2 witness",
-        "A2 checkpoint",
-        "A2 found",
-        "P1 over",
-        "P1 roster",
-        "P1 relay",
-        "P1 successor",
-        "L1 request",
-        "P1 retention",
-        "A2 pressure",
-        "A2 clock",
-        "L1 replica",
-        "A2 hello",
-        "L1 invite",
-        "C2 health",
-        "A2 keys",
-        "L1 service",
-        "L1 hello",
-        "P1 admission",
-        "A2 members",
-        "C1 submit-fragment",
-        "L1 comparison",
-        "A2 seat",
-        "L1 read",
-        "A2 index",
-        "P1 bundle",
-        "A2 digest",
-        "P1 reach",
-        "P1 holes",
-    ];
-    let observers = all.iter().filter(|packet| packet.starts_with('O')).count();
-    let others = all.len() - observers - of(3, 1).len();
-    assert_eq!(others, without.len() + 3, "those, and a 2b, a heartbeat and a fetch");
+    let kinds: Vec<String> = of(3, 1).iter().map(|packet| packet[3..].to_owned()).collect();
+    let expected =
+        "ack ack 1a 1b 1b 2a 2a 2b nack heartbeat watermark fetch value value report join helped status";
+    assert_eq!(kinds.join(" "), format!("{expected} 2a-fragment value-fragment"));
 }
 
 #[test]

@@ -6,7 +6,7 @@ use wire::layout::{Declared, Form, Parts, Struct, Tail, TailContent};
 use wire::status::state;
 use wire::{
     AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, FoundingMember, Heard, Listener, Packet,
-    Phase2a, Piece, ProcessStatus, Purpose, Repair, Role, Submit,
+    Phase2a, Piece, ProcessStatus, Purpose, Repair, Role, StateDigest, Submit,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromBytes, IntoBytes};
@@ -117,29 +117,20 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.quoted("saved", body.saved);
             fields(object, declared, bytes, &["applied", "saved", "agreement", "newest", "second", "third"]);
             object.quoted("agreement", body.agreement());
-            object.objects("digests", body.digests(), |object, one| {
-                object.quoted("after", one.after);
-                object.id("digest", one.digest.get());
-            });
+            object.objects("digests", body.digests(), digest);
             object.text("problem", &String::from_utf8_lossy(problem));
         }
         Body::ServiceReport(body) => {
             object.text("service", &body.service.to_string());
             fields(object, declared, bytes, &["replica", "service"]);
             object.quoted("applied", body.replica.applied);
-            object.objects("digests", body.replica.digests(), |object, one| {
-                object.quoted("after", one.after);
-                object.id("digest", one.digest.get());
-            });
+            object.objects("digests", body.replica.digests(), digest);
         }
         Body::ComparisonReport(body) => {
             object.text("service", &body.service.to_string());
             fields(object, declared, bytes, &["service", "states", "outcomes"]);
             for (name, recent) in [("digests", body.states), ("outcomes", body.outcomes)] {
-                object.objects(name, recent.digests(), |object, one| {
-                    object.quoted("after", one.after);
-                    object.id("digest", one.digest.get());
-                });
+                object.objects(name, recent.digests(), digest);
             }
         }
         Body::ReplicaHealth(body, reason) => {
@@ -258,6 +249,11 @@ fn status(object: &mut Object, status: &ProcessStatus) {
         object.number("until", until);
         object.id("digest", digest);
     });
+}
+
+fn digest(object: &mut Object, state: StateDigest) {
+    object.quoted("after", state.after);
+    object.id("digest", state.digest.get());
 }
 
 fn ack(object: &mut Object, ack: &AckRecord) {

@@ -3,7 +3,8 @@
 //! `serde_json::Value` would sort the fields by name, and people also read these objects: the time
 //! comes first. All text is ASCII, so that no packet can send control characters to a terminal.
 
-use std::fmt::{self, Display, Write};
+use crate::text::push;
+use std::fmt::Display;
 use wire::Ballot;
 
 /// An object that is being written.
@@ -109,10 +110,6 @@ impl<'a> Object<'a> {
             object.end();
         });
     }
-}
-
-fn push(to: &mut String, what: fmt::Arguments) {
-    to.write_fmt(what).expect("a string takes it");
 }
 
 pub fn push_id(to: &mut String, id: u64) {

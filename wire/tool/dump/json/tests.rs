@@ -1,25 +1,14 @@
 //! What wire/tool/json.md promises.
 
-use crate::capture::samples::examples;
-use crate::capture::samples::{PcapFile, frame, packet, udp};
-use crate::capture::{ByteOrder, Capture, CaptureError, Direction, LinkType};
-use crate::dump::{CaptureInput, DumpFormat, DumpOptions, Host, Output, dump};
+use crate::capture::samples::{
+    Heard, PcapFile, damaged, dumped, example, examples, frame, inputs, packet, passage, trace, udp,
+};
+use crate::capture::{ByteOrder, Direction, LinkType};
+use crate::dump::{DumpFormat, DumpOptions};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 use wire::Kind;
-use wire::pcapng::{self, HEADERS, Passage};
-
-struct Nobody;
-
-impl Host for Nobody {
-    fn failed(&mut self, name: &str, error: CaptureError) {
-        panic!("{name}: {error}");
-    }
-
-    fn wait(&mut self) -> bool {
-        false
-    }
-}
+use wire::pcapng::{self, HEADERS};
 
 /// One object for each of these payloads, captured 1.5 s apart.
 fn objects(payloads: &[Vec<u8>]) -> Vec<Value> {
@@ -33,13 +22,10 @@ fn objects(payloads: &[Vec<u8>]) -> Vec<Value> {
 }
 
 fn objects_of(file: &[u8]) -> Vec<Value> {
-    let mut text = Vec::new();
-    let output = Output::new(&mut text);
-    let inputs = vec![CaptureInput { name: "a \"b\".pcap".into(), stream: Box::new(Capture::new(file)) }];
-    let options = DumpOptions { format: DumpFormat::Json, ..DumpOptions::default() };
-    dump(inputs, &options, &output, &mut Nobody).1.expect("a vector takes it");
-    drop(output);
-    let text = String::from_utf8(text).expect("text");
+    let (files, options) = ([file], DumpOptions { format: DumpFormat::Json, ..DumpOptions::default() });
+    let mut inputs = inputs(&files);
+    inputs[0].name = "a \"b\".pcap".into();
+    let (text, _) = dumped(inputs, &options, &mut Heard::default());
     text.lines()
         .map(|line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{error}: {line}")))
         .collect()
@@ -86,9 +72,7 @@ fn times_are_exact() {
 
 #[test]
 fn what_is_no_whole_packet_is_told_with_its_reason() {
-    let mut damaged = packet(0);
-    damaged[45] ^= 1;
-    let objects = objects(&[damaged, packet(0).repeat(40)]);
+    let objects = objects(&[damaged(), packet(0).repeat(40)]);
     let told = |object: &Value| {
         let mut fields = object.as_object().expect("an object").clone();
         ["time", "unix", "file", "src", "dst"]
@@ -108,16 +92,9 @@ fn what_is_no_whole_packet_is_told_with_its_reason() {
 
 #[test]
 fn a_trace_tells_the_process_and_of_each_datagram_once_what_was_said() {
-    let address = |text: &str| text.parse().expect("an address");
-    let (from, to) = (address("127.0.0.1:5000"), address("239.0.0.1:7000"));
-    let passage = Passage { time_ns: 2_000_000_000, from, to, direction: Direction::Out };
-    let proposal =
-        examples().into_iter().find(|packet| packet[3] == Kind::Phase2a as u8).expect("an example");
-    let mut file = Vec::new();
-    pcapng::section(&mut file, "paxos 0.1.0");
-    pcapng::interface(&mut file, "P1", "proposer 1", 0);
-    pcapng::packet(&mut file, &passage, &packet(0).repeat(2), 0, "not sent: \"no route\"");
-    pcapng::packet(&mut file, &Passage { direction: Direction::In, ..passage }, &proposal, HEADERS + 68, "");
+    let mut file = trace("P1", 0);
+    pcapng::packet(&mut file, &passage(Direction::Out), &packet(0).repeat(2), 0, "not sent: \"no route\"");
+    pcapng::packet(&mut file, &passage(Direction::In), &example(Kind::Phase2a), HEADERS + 68, "");
     let objects = objects_of(&file);
     let [first, second, cut] = &objects[..] else { panic!("{objects:?}") };
     let note = |object: &Value| ["process", "direction", "comment"].map(|field| object[field].clone());
@@ -135,8 +112,7 @@ fn a_trace_tells_the_process_and_of_each_datagram_once_what_was_said() {
 /// The fields in the docs: every word in backquotes behind the first column, by the words in the
 /// first.
 fn documented() -> BTreeMap<String, BTreeSet<String>> {
-    let docs = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../wire/tool/json.md"))
-        .expect("the docs");
+    let docs = include_str!("../../json.md");
     let rows = docs.lines().filter_map(|line| line.strip_prefix("| ")?.split_once(" | "));
     let words = |text: &str| text.split('`').skip(1).step_by(2).map(str::to_owned).collect::<BTreeSet<_>>();
     let each =
@@ -147,24 +123,12 @@ fn documented() -> BTreeMap<String, BTreeSet<String>> {
 #[test]
 fn the_docs_name_exactly_the_fields_of_every_kind() {
     let documented = documented();
-    let common = [
-        "time",
-        "unix",
-        "file",
-        "src",
-        "dst",
-        "bundled",
-        "kind",
-        "sender",
-        "flags",
-        "length",
-        "sequence",
-        "incarnation",
-        "cluster",
-        "log",
-    ];
+    let objects = objects(&examples());
+    let fields = objects.iter().flat_map(|object| object.as_object().expect("an object").keys());
+    let is_common = |field: &&str| objects.iter().all(|object| object.get(field).is_some());
+    let common: BTreeSet<&str> = fields.map(String::as_str).filter(is_common).chain(["bundled"]).collect();
     let mut missing: BTreeSet<_> = Kind::ALL.iter().map(|kind| kind.name()).collect();
-    for object in objects(&examples()) {
+    for object in &objects {
         let kind = object["kind"].as_str().expect("a kind");
         let fields = object.as_object().expect("an object").keys();
         let own: BTreeSet<_> = fields.filter(|field| !common.contains(&field.as_str())).cloned().collect();

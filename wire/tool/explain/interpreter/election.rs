@@ -2,11 +2,10 @@
 
 use super::{Interpreter, Message, Sending, owner};
 use crate::explain::event::{Event, Receiver};
-use crate::explain::lines::Span;
 use crate::explain::log::Leadership;
 use crate::explain::step::{ElectionVerb, Instances, Step};
 use crate::explain::values::Contents;
-use crate::text::TextBuffer;
+use crate::text::{TextBuffer, short};
 use std::rc::Rc;
 use wire::{Ballot, Kind, Nack, Phase1a, Phase1b, Phase2b, Range, Role, Run, flags};
 
@@ -23,7 +22,7 @@ impl Interpreter<'_> {
         self.report_once((Kind::Phase1a as u8, ballot, from), sending, |this| {
             let leader = &this.log.leader;
             let mut text = TextBuffer(format!("ballot {ballot}, from instance {from} on"));
-            let (led, silence) = (leader.ballot, Span(sending.time_ns - leader.heard_ns));
+            let (led, silence) = (leader.ballot, short((sending.time_ns - leader.heard_ns).max(0)));
             let is_rival = !led.is_zero() && led < ballot && led.proposer() != ballot.proposer();
             if is_further {
                 write!(text, "; the same election goes on");

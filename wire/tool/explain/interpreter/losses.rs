@@ -46,21 +46,23 @@ impl Interpreter<'_> {
                     let event = Event::new(packet.time_ns, None, Step::Lost { packet, at });
                     self.report(event.sent(packet.sender.into(), Some(receiver)));
                 }
-                Finding::End { owner, time_ns, horizon } => self.trace_end(owner, time_ns, horizon),
+                Finding::Presence(event, horizon) => self.report_presence(event, horizon),
             }
         }
     }
 
     /// Like an election, the end of a process concerns all instances that are not decided yet.
-    fn trace_end(&mut self, owner: Owner, time_ns: i128, horizon: u64) {
-        let (filter, process) = (self.filter, owner.process(Role::Acceptor));
-        if filter.wants_time(time_ns)
+    fn report_presence(&mut self, event: Event, horizon: u64) {
+        let filter = self.filter;
+        if filter.wants_time(event.time_ns)
             && filter.instances.is_none_or(|wanted| wanted.last >= horizon)
-            && (filter.from.is_empty() || filter.from.contains(&process))
+            && (filter.from.is_empty() || event.sender.is_some_and(|process| filter.from.contains(&process)))
             && (filter.kinds.is_empty() && filter.clients.is_empty() && filter.ballot.is_none())
         {
-            let step = Step::TraceEnd { is_node: matches!(owner, Owner::Node(_)) };
-            self.report(Event::new(time_ns, None, step).sent(process, None));
+            // It precedes the steps of the packet that has revealed it.
+            let at =
+                self.events.iter().take_while(|event| matches!(event.step, Step::TraceEnd { .. })).count();
+            self.events.insert(at, event);
         }
     }
 
