@@ -8,6 +8,7 @@
 #   --quick         only what everyday work needs: rustfmt, Rust tests without real processes, two plain runs
 #   --shell         the default level and --system without the steps that need Cargo, on the release program
 #   --scale N       multiply the counts of --long and --search by N
+#   --test NAME     run one Rust test, Python test or step, and build only what it needs
 #   --list          print the steps, and run nothing
 #   --only PATTERN  run only the steps whose name or command matches this extended regular expression.
 #                   Without a level it looks in the default level and --system, and with --long also in --search.
@@ -25,7 +26,7 @@ set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/prerequisites.sh
 . "$suite/lib/prerequisites.sh"
 
-levels='' quick='' shell='' list='' only='' resume='' scale=1 minutes=''
+levels='' quick='' shell='' list='' only='' test='' resume='' scale=1 minutes=''
 while (($#)); do
     case $1 in
     --system) levels+=' system' ;;
@@ -44,11 +45,16 @@ while (($#)); do
     --list) list=1 ;;
     --resume) resume=same ;;
     --resume=any) resume=any ;;
-    --only=* | --scale=* | --search=*) set -- "$1" "${1%%=*}" "${1#*=}" "${@:2}" ;;
+    --only=* | --test=* | --scale=* | --search=*) set -- "$1" "${1%%=*}" "${1#*=}" "${@:2}" ;;
     --only)
         [[ ${2-} ]] || die "--only needs a pattern"
         grep -qE -- "$2" /dev/null || (($? == 1)) || die "'$2' is not an extended regular expression"
         only+=${only:+|}$2
+        shift
+        ;;
+    --test)
+        [[ ${2-} ]] || die "--test needs the name of a test or a step"
+        test=$2
         shift
         ;;
     --scale)
@@ -61,6 +67,15 @@ while (($#)); do
     esac
     shift
 done
+if [[ $test ]]; then
+    [[ ! $levels$quick$shell$only ]] || die "--test finds its test in any level, so it takes no other selection"
+    # A step's name may begin with its level, as in the table. Otherwise the first step of that name runs.
+    levels=$(awk -v name="$test" '/^[a-z]/ && (name == $3 || name == $1 ": " $3) { print $1; exit }' "$suite/steps.txt")
+    if [[ ! $levels ]]; then
+        [[ ! $list$resume && $scale == 1 ]] || die "no step is named '$test', and only steps take further options"
+        exec python3 -B "$suite/lib/one_test.py" "$test"
+    fi
+fi
 [[ $levels =~ long|search || $scale == 1 ]] || die "--scale applies only to --long and --search"
 [[ ! $levels || ! $quick ]] || die "choose either --quick or a level"
 if [[ ! $levels ]]; then
@@ -114,6 +129,7 @@ for line in "${lines[@]}"; do
     [[ $its_level =~ ^(default|system|long|search|release)$ && $place =~ ^(beside|behind|alone|building)$ && $command ]] ||
         die "steps.txt has a wrong line: $line"
     [[ " $levels " == *" $its_level "* ]] || continue
+    [[ ! $test || $name == "${test#*: }" ]] || continue
     [[ ! $quick || $name =~ $quick_steps ]] || continue
     [[ ! $shell || ! $command =~ cargo_test|lint_rust ]] || continue
     [[ $its_level == "$level" ]] || enter_level "$its_level"

@@ -23,6 +23,8 @@ prepare_for() {
     if [[ $level == release ]]; then once use_release; fi
     [[ $1 != building ]] || return 0
     [[ ! $shell || ! ${PAXOS_BIN-} ]] || return 0
+    # These commands build what they need, or need no program.
+    [[ ! $test || ! $2 =~ cargo_test|unittest|planted/|lint/(lint|shellcheck|sizes) ]] || return 0
     once build_tests
     if [[ $shell ]]; then once use_release; fi
     if [[ $2 == with_optimization\ * ]]; then once build_release; fi
@@ -86,12 +88,14 @@ build_tests() {
     command -v cargo >/dev/null || die "cargo is missing; install Rust, or set PAXOS_BIN and pass --shell"
     local tests=(--tests)
     # The default level alone compiles only the test programs that it runs.
-    if [[ $levels == default ]]; then
+    if [[ $test ]]; then
+        tests=()
+    elif [[ $levels == default ]]; then
         mapfile -t tests < <(awk '$1 == "default" && $4 == "cargo_test_part" { for (i = 6; i <= NF; i++) print "--test=" $i }' "$suite/steps.txt")
     fi
     begin_step "build the programs and the tests" "$NO_LIMIT" "${build_programs[@]}" "${tests[@]}"
     # That build often waits for a single crate, which leaves a processor for the releases that a whole long run needs.
-    if [[ $levels == *long* && ! $only ]]; then behind "build the earlier releases" "$suite/compat/run.sh" build; fi
+    if [[ $levels == *long* && ! $only$test ]]; then behind "build the earlier releases" "$suite/compat/run.sh" build; fi
     await_builds
     # The steps run copies, so that another build in this checkout does not change them.
     install -D -t target/tested target/debug/{paxos,wire,libpaxos_c.so,libpaxos_python.so}
