@@ -16,7 +16,11 @@ HERE = Path(__file__).resolve().parent
 SUITE = HERE.parents[1]
 ROOT = SUITE.parent
 CACHE = ROOT / "target/versus"
-MODULE = "libpaxos_python.so"
+MODULE, MEMBER = "libpaxos_python.so", "member-ours"
+PEERS, PEER_PROGRAMS = Path("paxos-tests/bench/peers"), ROOT / "target/peers/release"
+# The other systems that can be a side. ../peers has a member for each library, and the servers are on PATH.
+LIBRARIES = {"omnipaxos": "OmniPaxos", "openraft": "openraft"}
+SERVERS = {"etcd": ("etcd", "etcd"), "nats": ("NATS", "nats-server")}
 
 
 class Failure(Exception):
@@ -37,6 +41,7 @@ class Build:
     name: str
     programs: Path
     tree: Path
+    system: str = "ours"
 
 
 @dataclass(frozen=True)
@@ -93,7 +98,34 @@ def build(source: Source, needs: Collection[str]) -> Build:
         shutil.copy(files[name], programs / name)
     for name in sorted(DRIVERS.keys() & needs):
         compile_driver(programs / name, tree, files)
+    if MEMBER in needs:
+        if source.commit:
+            shutil.rmtree(tree / PEERS, ignore_errors=True)
+            shutil.copytree(ROOT / PEERS, tree / PEERS, ignore=shutil.ignore_patterns("target"))
+        (programs / MEMBER).unlink(missing_ok=True)
+        shutil.copy(build_peer(MEMBER, tree), programs)
     return Build(source.name, programs, tree)
+
+
+def build_system(system: str) -> Build:
+    if system in LIBRARIES:
+        return Build(LIBRARIES[system], build_peer(f"member-{system}").parent, ROOT, system)
+    name, program = SERVERS[system]
+    if not shutil.which(program):
+        raise Failure(f"{program} is missing; install it, or add its directory to PATH")
+    return Build(f"{name} {version_of(program)}", PEER_PROGRAMS, ROOT, system)
+
+
+def build_peer(program: str, tree: Path = ROOT) -> Path:
+    """The lock file names our crates, which differ between commits. So Cargo may adjust it."""
+    command = ["cargo", "build", "--release", "--workspace", "--bin", program]
+    print(f"versus.sh: {shlex.join(command)}", file=sys.stderr)
+    run([*command, "--target-dir", tree / "target/peers"], tree / PEERS)
+    return tree / "target/peers/release" / program
+
+
+def version_of(program: str) -> str:
+    return str(re.findall(r"\d+\.\d+\.\d+", subprocess.check_output([program, "--version"], text=True))[0])
 
 
 def export(commit: str) -> Path:

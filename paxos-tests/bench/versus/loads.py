@@ -1,9 +1,9 @@
-"""The loads that can be chosen. measure.py runs them."""
+"""The loads that compare two builds by default. measure.py runs them, and those of peer_loads.py."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from .builds import MODULE, Failure
+from .builds import MODULE
 from .ratios import Figure
 
 
@@ -13,7 +13,7 @@ class Load:
     about: str
     seconds: float  # The load makes rounds for this long.
     figures: list[Figure]
-    kind: str  # Names the function in loopback.py or between_hosts.py that makes its rounds.
+    kind: str  # Names the function in measure.py that makes its rounds.
     arguments: str = ""
     needs: tuple[str, ...] = ()
     lanes: int = 1  # This many rounds run at the same time.
@@ -82,18 +82,3 @@ LIMIT = 640  # All loads end within this many seconds, apart from their last rou
 def time_for(remaining: Sequence[Load], elapsed: float) -> float:
     """The seconds for the first of the remaining loads."""
     return remaining[0].seconds * min(1, (LIMIT - elapsed) / sum(load.seconds for load in remaining))
-
-
-def choose(names: str | None) -> list[Load]:
-    """A name also chooses the loads that continue it after a dash."""
-    if names is None:
-        return LOADS
-
-    def matches(load: Load, name: str) -> bool:
-        return f"{load.name}-".startswith(f"{name}-")
-
-    wanted = names.split(",")
-    for name in wanted:
-        if not any(matches(load, name) for load in LOADS):
-            raise Failure(f"there is no load '{name}'; --help lists them")
-    return [load for load in LOADS if any(matches(load, name) for name in wanted)]

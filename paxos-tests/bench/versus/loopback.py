@@ -144,10 +144,7 @@ def server(command: list[Any]) -> Iterator[Callable[[str], float]]:
     ):
 
         def ask(request: str) -> float:
-            assert child.stdin and child.stdout
-            with contextlib.suppress(BrokenPipeError):
-                child.stdin.write(f"{request}\n".encode())
-            if select.select([child.stdout], [], [], TIMEOUT)[0] and (answer := child.stdout.readline()):
+            if answer := answer_of(child, request):
                 return float(answer)
             log.seek(0)
             raise Failure(f"the load gave no answer to '{request}'\n{log.read()[-2000:]}")
@@ -156,3 +153,11 @@ def server(command: list[Any]) -> Iterator[Callable[[str], float]]:
             yield ask
         finally:
             child.kill()
+
+
+def answer_of(child: subprocess.Popen[bytes], request: str) -> bytes:
+    """Writes a line and reads one. The answer is empty if the child has exited, or stays silent."""
+    assert child.stdin and child.stdout
+    with contextlib.suppress(BrokenPipeError):
+        child.stdin.write(f"{request}\n".encode())
+    return child.stdout.readline() if select.select([child.stdout], [], [], TIMEOUT)[0] else b""

@@ -6,16 +6,20 @@ import statistics
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-COLUMNS = "{:<28} {:<6} {:>9} {:>9} {:>7}  {:<14} {:<12} {:>6}  {}"
-HEADER = COLUMNS.format(
-    "load", "better", "old", "new", "new/old", "95 % interval", "range", "rounds", "new is"
-)
+COLUMNS = "{} {:<6} {:>9} {:>9} {:>7}  {:<14} {:<12} {:>6}  {}"
+TITLES = "better", "old", "new", "new/old", "95 % interval", "range", "rounds", "new is"
+WIDTH = 28  # The first column has at least this many characters.
 
 
 @dataclass(frozen=True)
 class Figure:
     unit: str
     is_more_better: bool
+    case: str = ""
+    panel: str = ""  # The title of the panel that shows it in the plot of its load.
+
+    def label(self, load: str) -> str:
+        return ", ".join(filter(None, (load, self.case, self.unit)))
 
 
 @dataclass(frozen=True)
@@ -56,11 +60,11 @@ def verdict(ratio: Ratio, figure: Figure) -> str:
     return "better" if (low > 1) == figure.is_more_better else "WORSE"
 
 
-def row(load: str, figure: Figure, old: Sequence[float], new: Sequence[float]) -> str:
+def row(load: str, figure: Figure, old: Sequence[float], new: Sequence[float], width: int = WIDTH) -> str:
     ratios = [after / before for before, after in zip(old, new, strict=True)]
     ratio = estimate(ratios)
     return COLUMNS.format(
-        f"{load}, {figure.unit}",
+        figure.label(load).ljust(width),
         "higher" if figure.is_more_better else "lower",
         number(statistics.median(old)),
         number(statistics.median(new)),
@@ -72,9 +76,24 @@ def row(load: str, figure: Figure, old: Sequence[float], new: Sequence[float]) -
     )
 
 
+def markdown_header(names: Sequence[str]) -> str:
+    titles = [*names, *(f"new ÷ {name}" for name in names[:-1])]
+    return f"| load | {' | '.join(titles)} |\n|---|{len(titles) * '--:|'}"
+
+
+def markdown_row(load: str, figure: Figure, sides: Sequence[Sequence[float]]) -> str:
+    """The figures of each side, and the ratios of the last side to each other one within the rounds."""
+    ratios = ([new / old for old, new in zip(other, sides[-1], strict=True)] for other in sides[:-1])
+    cells = (
+        f"{number(statistics.median(one))} ({number(min(one))}..{number(max(one))})"
+        for one in (*sides, *ratios)
+    )
+    return f"| {figure.label(load)} | {' | '.join(cells)} |"
+
+
 def failed_row(load: str, reason: str) -> str:
-    return f"{load:<28} FAILED: {reason}"
+    return f"{load:<{WIDTH}} FAILED: {reason}"
 
 
 def number(value: float) -> str:
-    return f"{value:,.0f}" if value >= 100 else f"{value:.1f}"
+    return f"{value:,.0f}" if value >= 100 else f"{value:.{1 if value >= 10 else 2}f}"

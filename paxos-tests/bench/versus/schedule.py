@@ -1,5 +1,6 @@
-"""Alternates two builds in the rounds of a load."""
+"""Alternates the sides in the rounds of a load."""
 
+import collections
 import concurrent.futures
 import contextlib
 import itertools
@@ -8,20 +9,34 @@ import statistics
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
 
 from .builds import Build, Failure
 
 # Takes the builds in the order of their turns, and returns the figures of each.
 Round = Callable[[Sequence[Build]], list[list[float]]]
+# The figures by side and round.
+Results = list[list[list[float]]]
+# Yields the figures of one side, step by step.
+Steps = Generator[list[float], None, None]
 
 # The helpers of lib/lab.py report their faults with assertions.
-FAULTS = AssertionError, Failure, OSError, subprocess.SubprocessError, ValueError, KeyError
+FAULTS = AssertionError, EOFError, Failure, OSError, subprocess.SubprocessError, ValueError, KeyError
+
+
+@dataclass(frozen=True)
+class Site:
+    """The directories in which the servers of a comparison keep their data."""
+
+    disk: Path
+    memory: Path
 
 
 def alternate(
     run: Round, builds: Sequence[Build], rounds: int | None, seconds: float, lanes: int = 1
-) -> list[list[list[float]]]:
+) -> Results:
     """Makes this many rounds, or else as many as fit the time. Returns each build's figures by round.
 
     A load that mostly waits has several lanes, which make their rounds at the same time.
@@ -33,7 +48,7 @@ def alternate(
         for done, number in enumerate(numbers, 1):
             if failed.is_set() or rounds is not None and number >= rounds:
                 return
-            order = (1, 0) if number % 2 else (0, 1)
+            order = [(number + turn) % len(builds) for turn in range(len(builds))]
             pair = {}
             for side, figures in zip(order, run([builds[side] for side in order]), strict=True):
                 with blaming(builds[side]):
@@ -47,7 +62,7 @@ def alternate(
             if fault := lane.exception():
                 failed.set()
                 raise fault
-    return [[pair[side] for pair in pairs] for side in (0, 1)]
+    return [[pair[side] for pair in pairs] for side in range(len(builds))]
 
 
 def in_turn(measure: Callable[[Build], float]) -> Round:
@@ -84,6 +99,27 @@ def in_slices(
                     figures[side].append(checked(meters[side]()))
         # The first turn of each build only warms it up.
         return [[statistics.geometric_mean(turns[1:])] for turns in figures]
+
+    return run
+
+
+def in_steps(measure: Callable[[Build], Steps]) -> Round:
+    """A round in which the sides take turns in each step, and another side begins the next step."""
+
+    def run(builds: Sequence[Build]) -> list[list[float]]:
+        figures: list[list[float]] = [[] for _ in builds]
+        with contextlib.ExitStack() as stack:
+            steps = [stack.enter_context(contextlib.closing(measure(build))) for build in builds]
+            sides = collections.deque(range(len(builds)))
+            while sides:
+                for side in list(sides):
+                    with blaming(builds[side]):
+                        step = next(steps[side], None)
+                    if step is None:
+                        sides.remove(side)
+                    figures[side] += step or []
+                sides.rotate(-1)
+        return figures
 
     return run
 

@@ -2,17 +2,21 @@ import contextlib
 import io
 import math
 import random
+import sys
 import tempfile
 import threading
 import unittest
 from pathlib import Path
 from unittest import mock
 
+from cluster import BaseCluster, Waiter
+
 from . import builds, hashes, loopback, schedule
 from .builds import Build, Failure
 from .loads import CALLS, LIMIT, LOADS, MILLIS, time_for
+from .members import Members
 from .options import parse
-from .ratios import critical_rank, estimate, row
+from .ratios import critical_rank, estimate, markdown_row, row
 
 BUILDS = OLD, NEW = [Build(name, Path(name), Path(name)) for name in ("old", "new")]
 
@@ -60,6 +64,10 @@ class Ratios(unittest.TestCase):
         self.assertRegex(row("load", CALLS[0], old, old[::-1]), " within the noise$")
         self.assertRegex(row("load", CALLS[0], old[:5], new[:5]), r" - .*\(too few rounds\)$")
 
+    def test_other_systems_get_the_ratios_within_the_rounds(self):
+        cells = markdown_row("load", CALLS[0], [[100, 400], [200, 600]]).split(" | ")
+        self.assertEqual(cells[1:], ["250 (100..400)", "400 (200..600)", "1.75 (1.50..2.00) |"])
+
 
 class Schedule(unittest.TestCase):
     def test_the_builds_take_turns_to_begin_and_keep_their_figures(self):
@@ -67,6 +75,12 @@ class Schedule(unittest.TestCase):
         run = schedule.in_turn(lambda build: turns.append(build) or len(turns))
         self.assertEqual(schedule.alternate(run, BUILDS, 3, 0), [[[1], [4], [5]], [[2], [3], [6]]])
         self.assertEqual(turns, [OLD, NEW, NEW, OLD, OLD, NEW])
+
+    def test_another_side_begins_each_step_and_each_round(self):
+        clock = iter(range(1, 13))
+        run = schedule.in_steps(lambda _: ([next(clock)] for _ in range(2)))
+        sides = schedule.alternate(run, [*BUILDS, OLD], 2, 0)
+        self.assertEqual(sides, [[[1, 6], [9, 11]], [[2, 4], [7, 12]], [[3, 5], [8, 10]]])
 
     def test_no_round_begins_that_would_exceed_the_time(self):
         with mock.patch("time.monotonic", side_effect=range(0, 100, 3)):
@@ -126,6 +140,29 @@ class Loads(WithPrograms):
         self.assertAlmostEqual(time_for(2 * LOADS[:1], LIMIT - 8), 4)
 
 
+class ReplicatedCalls(unittest.TestCase):
+    def members(self, *states):
+        """Each member leads while its expression is true, and has a fixed count and digest."""
+        cluster = BaseCluster("members", Waiter(0.2))
+        self.addCleanup(cluster.close)
+        answer = "json.dumps(dict(leads={}, machine=dict(count={}, digest={})))"
+        script = f"import json, os, sys\nfor _ in sys.stdin: print({answer}, flush=True)"
+        members = Members(cluster, [[sys.executable, "-c", script.format(*state)] for state in states])
+        for process in members.processes.values():
+            self.addCleanup(process.stdout.close)
+        return members
+
+    def test_members_must_have_applied_every_call_to_the_same_state(self):
+        for states in [(True, 0, 1), (False, 0, 2)], [(True, 5, 1), (False, 5, 1)]:
+            with self.assertRaisesRegex(AssertionError, "the same state after 0 commands"):
+                self.members(*states).measure(lambda leader: leader)
+
+    def test_a_measurement_is_repeated_if_the_leader_has_changed(self):
+        members = self.members(("not os.path.exists('moved')", 0, 1), ("os.path.exists('moved')", 0, 1))
+        with contextlib.redirect_stderr(io.StringIO()):
+            self.assertEqual(members.measure(lambda id: (members.cluster.path / "moved").touch() or id), 2)
+
+
 class Hashes(WithPrograms):
     def compare(self, edit):
         script = """seq "$1" $(($1 + $2 - 1)) | sed 's/$/ ok abc/'"""
@@ -156,6 +193,13 @@ class Options(WithPrograms):
         self.assertEqual([load.name for load in options.loads], names)
         self.assertEqual((options.old, options.new), ("0.6.0", "HEAD"))
 
+    def test_other_systems_get_the_loads_that_they_all_run(self):
+        self.assertEqual({load.kind for load in parse(["etcd,nats"]).loads}, {"store"})
+        self.assertEqual({load.kind for load in parse(["nats"]).loads}, {"store", "fanout"})
+        self.assertEqual(
+            [load.seconds for load in parse(["none", "--only=stalls", "--millis=20"]).loads], [0.02] * 2
+        )
+
     def test_defaults(self):
         options = parse(["HEAD"])
         self.assertEqual((options.new, options.loads, options.rounds), (None, LOADS, None))
@@ -167,6 +211,10 @@ class Options(WithPrograms):
             "": "OLD",
             "HEAD --only los": "no load 'los'",
             "HEAD --only=": "no load ''",
+            "etcd --only fanout": "does not run with these sides",
+            "etcd,openraft": "no load runs on all",
+            "none --hashes": "two commits",
+            "HEAD --millis 20": "only for the further loads",
             "HEAD --rounds 0": "from 1 to 1000",
             "HEAD --from 0": "need --hashes",
             "HEAD --hashes --only idle": "for loads",

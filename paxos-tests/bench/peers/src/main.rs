@@ -1,12 +1,10 @@
-//! `peers`: measures other total-order stores as `paxos bench` measures ours. `scripts/compare.sh` starts them and this.
+//! `peers`: measures other total-order stores as `paxos bench` measures ours. `scripts/versus.sh` starts them and this.
 
 mod etcd;
 mod load;
 mod nats;
 mod ours;
-mod plot;
 mod run;
-mod table;
 mod values;
 
 use async_nats::jetstream::stream::StorageType;
@@ -57,14 +55,6 @@ enum Command {
         load: LoadArgs,
         program: PathBuf,
         conf: PathBuf,
-    },
-    /// Prints what `compare.sh` measured as a Markdown table, and draws it.
-    Table {
-        /// Lines of JSON.
-        runs: PathBuf,
-        /// Where to draw it.
-        #[arg(long)]
-        plot: Option<PathBuf>,
     },
 }
 
@@ -123,7 +113,6 @@ async fn main_of(command: Command) -> Result<(), String> {
             let (producers, consumer) = ours::start(&program, &conf, &all)?;
             run::run(&all, load.seconds, producers, consumer).await?
         }
-        Command::Table { runs, plot } => return table::print(&runs, plot.as_deref()),
     };
     println!("{}", serde_json::to_string(&report).map_err(|error| error.to_string())?);
     Ok(())

@@ -1,4 +1,4 @@
-//! The disk of the peers and of the floor: one write and one `fdatasync` for each batch.
+//! The disk of the peers: one write and one `fdatasync` for each batch.
 //!
 //! It has the advantages of our journal: the file is zeroed beforehand, and writes bypass the page
 //! cache. Unlike our journal it has no checksums, and wraps around instead of allocating segments.

@@ -1,10 +1,10 @@
-//! The typed service, and both kinds of replica as backends of [`member::callers`].
+//! The typed service, as a backend of [`member::callers`].
 
 use crate::TIMEOUT;
 use anyhow::{Result, bail};
 use member::callers::{self, Backend, Put};
 use member::{Machine, Reply, Request, Status};
-use paxos::{Context, Node, PendingCall, PendingReply, Rejection, Replica, Service, Typed};
+use paxos::{Context, Node, PendingReply, Rejection, Replica, Service, Typed};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -56,23 +56,5 @@ impl<const NONBLOCKING: bool> Backend for Commands<NONBLOCKING> {
 
     async fn reply(call: Self::Call) -> Result<Reply> {
         Ok(call.await?)
-    }
-}
-
-pub(crate) struct Bytes(pub std::sync::Arc<Replica<crate::Service>>);
-
-impl Backend for Bytes {
-    type Call = PendingCall<crate::Service, Vec<u8>>;
-
-    fn start(&self, number: u64, value: &str) -> Self::Call {
-        self.0.call_async(&callers::bytes(number, value))
-    }
-
-    fn wait(call: Self::Call) -> Result<Reply> {
-        crate::decode(&call.wait(TIMEOUT)?)
-    }
-
-    async fn reply(call: Self::Call) -> Result<Reply> {
-        crate::decode(&call.await?)
     }
 }

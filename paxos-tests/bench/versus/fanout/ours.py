@@ -1,7 +1,5 @@
 """Three nodes without a disk, `paxos client`, and a `paxos learner` for each subscriber."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import signal
@@ -11,8 +9,9 @@ from pathlib import Path
 from subprocess import DEVNULL, PIPE
 from typing import IO
 
-from lan import Host
-from load import NUMBER, Stage, Subscriber, System
+from lab import Host
+
+from .load import NUMBER, Stage, Subscriber, System
 
 _READ = 4
 """So many learners print into pipes, the last one among them. Reading all would take a core of its own, so
@@ -23,8 +22,8 @@ _GROUPS = (
 
 
 class Ours(System):
-    def __init__(self, stage: Stage, program: str, is_multicast: bool, work: Path, log: IO[bytes]) -> None:
-        self._stage, self._program, self._log, self._conf = stage, program, log, work / "paxos.conf"
+    def __init__(self, stage: Stage, program: str, is_multicast: bool) -> None:
+        self._stage, self._program, self._conf = stage, program, stage.cluster.path / "paxos.conf"
         self._spare: subprocess.Popen[bytes] | None = None
         groups = _GROUPS + "interface eth0\n" if is_multicast else _listed(stage.servers)
         self._conf.write_text(groups + "data none\nheartbeat 200ms\nsuspect 1s\n")
@@ -60,8 +59,8 @@ class Ours(System):
         self._spare.send_signal(signal.SIGSTOP)
 
     def _start(self, host: Host, words: list[str], stdin: int, stdout: int) -> subprocess.Popen[bytes]:
-        command = [self._program, "-q", *words[:2], str(self._conf), *words[2:]]
-        return self._stage.lan.start(host, command, self._log, stdin, stdout)
+        command = [*host.enter, self._program, "-q", *words[:2], str(self._conf), *words[2:]]
+        return self._stage.cluster.spawn(host.name, command, stdin=stdin, stdout=stdout, bufsize=0)
 
     def _subscriber(self, pipe: IO[bytes]) -> Subscriber:
         line, rest = self._stage.size + 1, b""
@@ -81,7 +80,7 @@ class Ours(System):
 
 def _listed(servers: list[Host]) -> str:
     def members(port: int) -> str:
-        return " ".join(f"{number}={host.address}:{port}" for number, host in enumerate(servers, 1))
+        return " ".join(f"{number}={host.v4}:{port}" for number, host in enumerate(servers, 1))
 
     return (
         f"clients unicast 5000\nproposers unicast {members(7001)}\n"

@@ -1,16 +1,17 @@
 """One publisher that keeps a window of values in flight, and the subscribers that it waits for."""
 
-from __future__ import annotations
-
 import base64
 import os
 import select
+import subprocess
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from pathlib import Path
 
-from lan import Host, Lan, busy_seconds
+from cluster import BaseCluster
+from lab import Host
 
 NUMBER = 10
 """A value begins with its number in this many digits."""
@@ -22,13 +23,18 @@ _SAMPLED = 8
 class Stage:
     """Who runs where."""
 
-    lan: Lan
+    cluster: BaseCluster
     servers: list[Host]
     publisher: Host
     subscribers: list[Host]
     spare: Host
     """That of the subscriber that pauses, or joins late."""
     size: int
+
+    def sent_bytes(self) -> int:
+        """What the servers have sent, with all headers, once for each packet of a run."""
+        commands = ([*host.enter, "tc", "-s", "qdisc", "show", "dev", "eth0"] for host in self.servers)
+        return sum(int(subprocess.check_output(one).split(b"Sent")[1].split()[0]) for one in commands)
 
 
 @dataclass
@@ -100,12 +106,12 @@ class Load:
 
     def measure(self, seconds: float) -> Result:
         stage = self.stage
-        sent, busy = stage.lan.sent_bytes(stage.servers), busy_seconds()
+        sent, busy = stage.sent_bytes(), busy_seconds()
         before, begun = self.system.progress(), time.monotonic()
         self._latencies.clear()
         self._run(seconds)
         after, took = self.system.progress(), time.monotonic() - begun
-        sent, busy = stage.lan.sent_bytes(stage.servers) - sent, busy_seconds() - busy
+        sent, busy = stage.sent_bytes() - sent, busy_seconds() - busy
         if min(after) == min(before) or not self._latencies:
             raise TimeoutError("the slowest subscriber has received nothing")
         slowest = min(new - old for new, old in zip(after, before, strict=True)) * stage.size
@@ -142,3 +148,9 @@ class Load:
         if subscriber is not self.spare:
             sampled = self._published[first + -first % _SAMPLED : subscriber.received : _SAMPLED]
             self._latencies += [now - published for published in sampled]
+
+
+def busy_seconds() -> float:
+    """The time for which the machine's processors have worked so far."""
+    user, nice, system, _, _, irq, softirq = map(int, Path("/proc/stat").read_text().split()[1:8])
+    return (user + nice + system + irq + softirq) / os.sysconf("SC_CLK_TCK")

@@ -1,74 +1,25 @@
-//! Gives each member a host: a network namespace behind a link with an MTU of 1,500.
+//! `router MICROSECONDS DEVICE...`: makes a TUN device for each host, prints a line, and then delays all their packets.
+//! The router of `lib/router.py` would be the bottleneck at the rates of replicated calls.
 
-use anyhow::{Context, Result, ensure};
-use member::host_of;
+use anyhow::{Context, Result};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
-use std::process::Command;
-use std::thread;
 use std::time::{Duration, Instant};
 
 /// Bytes of the header with which a TUN device describes offloads.
 const OFFLOAD_HEADER: usize = 10;
 
-#[derive(clap::Args, Clone, Debug)]
-pub struct Link {
-    /// Limit what each host of the parts `production` and `stalls` sends, such as 1gbit
-    #[arg(long, value_name = "RATE")]
-    link: Option<String>,
-    /// Give these hosts a round trip; delaying their packets takes processor time
-    #[arg(long, value_name = "MICROSECONDS")]
-    round_trip: Option<u64>,
-}
-
-/// The namespaces end with the run, whose mounts and network `calls.sh` makes private.
-pub struct Lan {
-    name: String,
-}
-
-impl Lan {
-    pub fn new(name: String, hosts: u16, link: &Link) -> Result<Lan> {
-        let mut devices = Vec::new();
-        run(&format!("ip link add {name} up type bridge"))?;
-        for id in 1..=hosts {
-            let host = format!("{name}-{id}");
-            run(&format!("ip netns add {host}"))?;
-            if link.round_trip.is_some() {
-                devices.push(open_tun(&host).context("cannot make a TUN device")?);
-                run(&format!("ip link set {host} netns {host} name eth0"))?;
-            } else {
-                run(&format!("ip link add {host} up master {name} type veth peer name eth0 netns {host}"))?;
-            }
-            run(&format!("ip -n {host} address add {}/24 dev eth0", host_of(id)))?;
-            run(&format!("ip -n {host} link set lo up"))?;
-            run(&format!("ip -n {host} link set eth0 up"))?;
-            if let Some(rate) = &link.link {
-                run(&format!("tc -n {host} qdisc add dev eth0 root tbf rate {rate} burst 72kb limit 4mb"))?;
-            }
-        }
-        if let Some(round_trip) = link.round_trip {
-            thread::spawn(move || route(&devices, Duration::from_micros(round_trip) / 2));
-        }
-        Ok(Lan { name })
-    }
-
-    /// Runs the program on this member's host.
-    pub fn command(&self, id: u16, program: &Path) -> Command {
-        let mut command = Command::new("ip");
-        command.args(["netns", "exec", &format!("{}-{id}", self.name)]).arg(program);
-        command
-    }
-}
-
-fn run(line: &str) -> Result<()> {
-    let (program, arguments) = line.split_once(' ').expect("each command has arguments");
-    ensure!(Command::new(program).args(arguments.split(' ')).status()?.success(), "`{line}` has failed");
-    Ok(())
+fn main() -> Result<()> {
+    let mut arguments = std::env::args().skip(1);
+    let delay = Duration::from_micros(arguments.next().context("the delay is missing")?.parse()?);
+    let devices: io::Result<Vec<File>> = arguments.map(|name| open_tun(&name)).collect();
+    let devices = devices.context("cannot make a TUN device")?;
+    println!("ready");
+    route(&devices, delay)
 }
 
 /// Runs of TCP and UDP packets stay whole in this device, as between cards with offloads.

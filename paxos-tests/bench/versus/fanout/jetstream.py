@@ -5,27 +5,29 @@ The consumers are spread evenly over the servers, and each subscriber connects t
 publisher connects to the leader of the stream, and asks for no acks.
 """
 
-from __future__ import annotations
-
+import concurrent.futures
+import ctypes
 import json
+import socket
 import time
 from collections import Counter
-from pathlib import Path
-from subprocess import DEVNULL
-from typing import IO, Any
+from typing import Any
 
-from lan import Host
-from load import NUMBER, Stage, Subscriber, System
+from lab import Host
 
-_PORT, _ROUTE_PORT = 4222, 6222
+from ..stores import NATS_PORT, start_nats
+from .load import NUMBER, Stage, Subscriber, System
+
 _TIMEOUT = 30
 
 
 class Connection:
     """As much of the client protocol as the benchmark needs."""
 
-    def __init__(self, stage: Stage, host: Host, server: Host) -> None:
-        self.socket = stage.lan.connect(host, server.address, _PORT)
+    def __init__(self, host: Host, server: Host) -> None:
+        with concurrent.futures.ThreadPoolExecutor(1) as thread:
+            self.socket = thread.submit(_connect_from, host, server).result()
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._rest = b""
         self.socket.sendall(b'CONNECT {"verbose":false,"pedantic":false}\r\n')
 
@@ -55,18 +57,10 @@ class Connection:
 
 
 class JetStream(System):
-    def __init__(self, stage: Stage, program: str, work: Path, log: IO[bytes]) -> None:
+    def __init__(self, stage: Stage) -> None:
         self._stage, self._deadline = stage, time.monotonic() + _TIMEOUT
         self._spare: Connection | None = None
-        routes = ", ".join(f"nats://{host.address}:{_ROUTE_PORT}" for host in stage.servers)
-        for at, host in enumerate(stage.servers):
-            conf = work / f"nats{at}.conf"
-            conf.write_text(
-                f"server_name: n{at}\nlisten: {host.address}:{_PORT}\n"
-                f'jetstream {{ store_dir: "{work}/nats{at}" }}\n'
-                f"cluster {{ name: fanout, listen: {host.address}:{_ROUTE_PORT}, routes: [ {routes} ] }}\n"
-            )
-            stage.lan.start(host, [program, "-c", str(conf)], log, DEVNULL, DEVNULL)
+        start_nats(stage.cluster, {host.v4: host.enter for host in stage.servers}, str(stage.cluster.path))
         self._admin = self._connect(stage.publisher, stage.servers[0])
         self._admin.socket.settimeout(1)
         self._admin.subscribe("reply.*")
@@ -93,7 +87,7 @@ class JetStream(System):
     def _connect(self, host: Host, server: Host) -> Connection:
         while True:
             try:
-                return Connection(self._stage, host, server)
+                return Connection(host, server)
             except ConnectionRefusedError:
                 self._wait("its port")
 
@@ -110,12 +104,10 @@ class JetStream(System):
             }
             request = {"stream_name": "values", "config": {**config, "num_replicas": 1, "mem_storage": True}}
             server = self._create(f"CONSUMER.DURABLE.CREATE.values.{name}", request)
-            if self._served[server.address] == min(
-                self._served[other.address] for other in self._stage.servers
-            ):
+            if self._served[server.v4] == min(self._served[other.v4] for other in self._stage.servers):
                 break
             self._request(f"CONSUMER.DELETE.values.{name}", None)
-        self._served[server.address] += 1
+        self._served[server.v4] += 1
         connection = self._connect(host, server)
         connection.subscribe(name)
         return connection
@@ -149,3 +141,11 @@ class JetStream(System):
 
 def _subscriber(connection: Connection) -> Subscriber:
     return Subscriber(connection.socket.fileno(), lambda: connection.read(NUMBER))
+
+
+def _connect_from(host: Host, server: Host) -> socket.socket:
+    """Moves this thread into the network of the host, and connects from there."""
+    with open(f"/proc/{host.holder.pid}/ns/net") as network:
+        if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), 0):
+            raise OSError(ctypes.get_errno(), "cannot enter a network namespace")
+    return socket.create_connection((server.v4, NATS_PORT), timeout=10)

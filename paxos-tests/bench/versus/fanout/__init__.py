@@ -1,0 +1,1 @@
+"""One publisher and many subscribers, with our programs or with NATS JetStream."""
