@@ -173,7 +173,7 @@ def test_quick_callers_get_more_at_once_than_slow_ones_may_hold(start, path, met
 def test_slow_subscribers_of_one_long_event_share_it(start):
     catalog = start()
     subscribers = [catalog.send("/v1/events?limit=1") for _ in range(CROWD)]
-    until(lambda: catalog.readers() == CROWD)
+    assert set(map(status, subscribers)) == {200}
     catalog.publish(["catalog"], 4 * MIB)
     await_events(subscribers)
     with urlopen(f"{catalog.url}/v1/events?last=1&limit=1", timeout=LONG) as response:
