@@ -169,9 +169,9 @@ wait_for_foreground() {
     done
 }
 
-# alone NAME COMMAND...: while no other step runs, except those in the background.
+# alone NAME COMMAND...: while no other step runs, not even in the background.
 alone() {
-    wait_for_foreground 0
+    wait_for_steps 0
     begin_step "$1" "$limit" "${@:2}"
     wait_for_foreground 0
 }
