@@ -115,6 +115,13 @@ impl Ordered {
         let mut effects = self.effects[live.0.machine.service].iter();
         effects.find(|(omissions, _)| *omissions == live.0.machine.omissions).map(|(_, effect)| effect)
     }
+
+    /// Keeps the effect, if this is the first state with these omissions.
+    fn note_effect(&mut self, live: &Live, effect: &Effect) {
+        if live.has_begun() && self.effect_on(live).is_none() {
+            self.effects[live.0.machine.service].push((live.0.machine.omissions.clone(), effect.clone()));
+        }
+    }
 }
 
 fn command_id(command: &[u8]) -> u64 {
@@ -281,9 +288,7 @@ impl Model {
         let ordered = &mut self.order[state.count - 1];
         ordered.tags_keys_from.get_or_insert(live.0.tags_keys_from);
         let Some(effect) = live.apply(origin, &ordered.value, ordered.input())? else { return Ok(None) };
-        if live.has_begun() && ordered.effect_on(live).is_none() {
-            ordered.effects[live.0.machine.service].push((live.0.machine.omissions.clone(), effect.clone()));
-        }
+        ordered.note_effect(live, &effect);
         self.compare(state.count - 1, live, &effect, who);
         Ok(Some(effect))
     }
@@ -306,13 +311,28 @@ impl Model {
 
     /// Applies the value at this index of the order once more.
     pub fn reapply(&self, live: &mut Live, at: usize, who: &str) {
+        let effect = self.apply_with_fix(live, at);
+        self.compare(at, live, &effect, who);
+    }
+
+    /// Applies the whole order to an empty state, from which a replica will answer. No replica may have applied
+    /// the last values, so this notes their effects.
+    pub fn replay_all(&mut self, live: &mut Live) {
+        for at in 0..self.order.len() {
+            let effect = self.apply_with_fix(live, at);
+            self.order[at].note_effect(live, &effect);
+            self.compare(at, live, &effect, "a replay");
+        }
+    }
+
+    fn apply_with_fix(&self, live: &mut Live, at: usize) -> Effect {
         let ordered @ Ordered { origin, value, tags_keys_from, .. } = &self.order[at];
         live.0.tags_keys_from = tags_keys_from.unwrap_or(live.0.tags_keys_from);
         live.0.machine.release.conduct = self.fix.unwrap_or_default();
         let void = self.ledger.void_steps(live.0.machine.service, origin.into());
         live.0.steps.void = void.map(|step| (step, REFUSED.into())).collect();
         let effect = live.apply(origin, value, ordered.input()).unwrap_or_else(|error| panic!("{error}"));
-        self.compare(at, live, &effect.expect("nothing fails in the fixed release"), who);
+        effect.expect("nothing fails in the fixed release")
     }
 
     /// The value at this index of the order, with the command that the state machine gets for it.

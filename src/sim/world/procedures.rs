@@ -225,10 +225,10 @@ impl World {
     /// With a log of a few KiB, every snapshot may be ahead of it or behind it. Only a backup helps then.
     pub(super) fn supply_state(&mut self, id: u16) {
         self.replace_replica_disk(id);
-        let (model, release) = (&self.service.model, self.release_of(id, self.service.evolution.newest));
+        let (release, model) = (self.release_of(id, self.service.evolution.newest), &mut self.service.model);
         let mut live = Live::start(model, release, &Image::default(), false).expect("it is empty");
         let state = model.state_after(model.len());
-        (0..state.count).for_each(|at| model.reapply(&mut live, at, "a replay"));
+        model.replay_all(&mut live);
         let (image, disk) = (live.image(state), self.service.disk(id));
         let head = image.head(state.last.expect("commands are trimmed"));
         SnapshotStore::new(disk.directory.clone())
