@@ -253,10 +253,11 @@ impl Finish {
         self.is_complete = has_all && *learner.phase() == LogPhase::Open && learner.demand_start();
         let deadline = since + self.timeout + learner.grace();
         // The learner delivers after this call, so the last packet needs a turn after its own.
+        let pause = if learner.lag() > 0 { MS } else { 20 * MS };
         if self.is_complete || now >= deadline {
             NextTurn::End
         } else {
-            NextTurn::Until(deadline.min(now + 20 * MS))
+            NextTurn::Until(deadline.min(now + pause))
         }
     }
 }
