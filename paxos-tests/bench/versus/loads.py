@@ -28,6 +28,7 @@ CALLS = [Figure("calls/s", is_more_better=True)]
 P50 = [Figure("p50, µs", is_more_better=False)]
 MILLIS = [Figure("ms", is_more_better=False)]
 WRITES = [Figure(f"{kind}, kB/s", is_more_better=False) for kind in ("small", "large", "ids")]
+TOOLS = [Figure(f"{kind}, ms", is_more_better=False) for kind in ("start", "json", "batch")]
 IDLE = [Figure(unit, is_more_better=False) for unit in ("packets/s", "KiB", "KiB after a burst")]
 
 
@@ -73,6 +74,14 @@ LOADS = [
         "small large ids",
         (MODULE,),
         lanes=6,
+    ),
+    Load(
+        "tools",
+        "a learner prints one value, and 200,000 as JSON; a producer in Python submits 10,000",
+        30,
+        TOOLS,
+        "tools",
+        needs=(MODULE,),
     ),
     Load("idle", "three nodes as `paxos init` sets them up; the mean of a node", 44, IDLE, "idle"),
 ]

@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 
 from lab import sh
 
-from . import between_hosts, loopback, plots, replicated, stores
+from . import between_hosts, loopback, plots, replicated, stores, tools
 from .builds import Build
 from .fanout.rounds import fanout
 from .loads import Load, time_for
@@ -24,6 +24,7 @@ ON_LOOPBACK: dict[str, Callable[..., Round]] = {
     "failover": loopback.failover,
     "catch_up": loopback.catch_up,
     "quiet_writes": loopback.quiet_writes,
+    "tools": tools.tools,
 }
 BETWEEN_HOSTS: dict[str, Callable[..., Round]] = {
     "loss": between_hosts.loss,
