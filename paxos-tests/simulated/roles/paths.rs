@@ -88,6 +88,18 @@ fn a_short_outage_is_not_taken_for_a_policer() {
 }
 
 #[test]
+fn a_failover_in_a_burst_is_not_taken_for_a_policer() {
+    for moment in [100, 150, 200, 300] {
+        run(&format!(
+            "there is no multicast; suspicion after 400ms; leaders propose 256 instances ahead; 3 acceptors; \
+             3 proposers; 1 learner; client 2 submits 1 value; expect all delivered within 9s; pass 1s; \
+             client 1 submits 400 values of 1200 bytes; wait for 2a at most 50ms; wait {moment}us; \
+             proposer 1 is cut off; expect clients done within 800ms"
+        ));
+    }
+}
+
+#[test]
 fn a_nearby_node_catches_up_at_the_pace_of_a_policer() {
     run(&format!(
         "{}; crash acceptor 3; {}; expect clients done within 9s; links carry 20 Mbit/s behind a policer; \

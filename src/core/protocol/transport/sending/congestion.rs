@@ -213,6 +213,7 @@ impl Controller {
     /// Packets take another path from now on. Only a policer is remembered, since it usually guards the sender's own link.
     pub(crate) fn restart(&mut self, window: usize) {
         self.forget_flight();
+        self.policer.forget_suspicion();
         let unconfirmed = core::mem::take(&mut self.unconfirmed);
         *self = Controller {
             unconfirmed,
