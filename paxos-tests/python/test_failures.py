@@ -7,6 +7,7 @@ import random
 import subprocess
 import sys
 import threading
+from asyncio import CancelledError
 
 import paxos
 import pytest
@@ -39,8 +40,9 @@ class Bank(paxos.Service):
         del self.balances[name]
 
     @paxos.command
-    def leave(self) -> None:
-        raise SystemExit
+    def leave(self, kind: str) -> None:
+        self.balances.clear()
+        raise {one.__name__: one for one in (SystemExit, CancelledError, KeyboardInterrupt)}[kind]
 
     def on_timer(self, name: str) -> None:
         self.reminded.append(name)
@@ -80,7 +82,8 @@ def test_a_fixture_undoes_a_timer_and_fires_it_again_later():
     bank.pay("bob", 1)
     bank.close("bob")
     bank.pay("ada", 2)
-    fixture.advance(60)
+    with pytest.raises(paxos.Failed, match="a timer .* KeyError: 'bob'"):
+        fixture.advance(60)
     assert bank.reminded == ["ada"]
     bank.open("bob")
     fixture.advance(1)
@@ -155,10 +158,17 @@ def test_a_replay_skips_a_void_command_also_with_the_fix(node, monkeypatch):
         assert paxos.replay("backup", Bank(), after=first).state.balances == {"ada": 98, "bob": 2}
 
 
-def test_an_exception_that_is_no_error_ends_the_replica(node):
-    with pytest.raises(paxos.Ended) as raised:
-        node.service(Bank()).leave()
-    assert isinstance(raised.value.__cause__, SystemExit)
+def test_an_exit_or_a_cancellation_fails_only_its_call(bank):
+    service, _ = bank
+    for kind in "SystemExit", "CancelledError":
+        with pytest.raises(paxos.Failed, match=kind):
+            service.leave(kind)
+    assert service.pay("bob") == 1
+
+
+def test_an_interrupt_passes_through_a_fixture():
+    with pytest.raises(KeyboardInterrupt):
+        Fixture(Bank()).service.leave("KeyboardInterrupt")
 
 
 class Stamps(paxos.Service):

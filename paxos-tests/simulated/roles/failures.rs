@@ -102,7 +102,19 @@ fn replicas_whose_first_batch_fails_hear_each_other_and_go_on() {
     sweep_and(2, script, |world| assert_eq!(count(world, "step failed"), 3));
 }
 
-/// The measurement behind the manual's figure. Each kill hits one node, which returns after a second.
+#[test]
+fn a_replica_is_not_ready_while_a_vote_is_overdue() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas; {OPENING}; replicas must go on; delay 20ms; replica 3 gets 1 bad call; \
+             wait for 2a at most 200ms; replica 3 is cut off; pass 5s; expect node 1 ready; pass 4s; \
+             expect node 1 not ready; heal; {ANSWER}; expect 1 void step"
+        )
+    };
+    sweep_and(2, script, |world| assert_eq!(count(world, "replica halted"), 0));
+}
+
+/// Measures how often a kill stops a service. Each kill hits one node, which returns after a second.
 #[test]
 #[ignore = "takes minutes"]
 fn few_kills_stop_a_service_with_one_failure_a_minute() {

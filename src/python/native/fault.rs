@@ -82,6 +82,7 @@ impl From<Error> for Fault {
             Error::IdReused => "IdReused",
             Error::EventsLost => "EventsLost",
             Error::Overloaded => "Overloaded",
+            Error::Failed(_) => "Failed",
             _ => "Ended",
         };
         Fault { class, sentence: error.to_string(), outcome: None, kind: None, position: None }

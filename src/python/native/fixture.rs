@@ -37,9 +37,8 @@ impl Fixture {
     }
 
     fn advance(&self, py: Python<'_>, seconds: f64) -> Result<(), Fault> {
-        self.with(py, |fixture| {
-            fixture.advance(Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX))
-        })
+        let by = Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX);
+        Ok(self.with(py, |fixture| fixture.try_advance(by))??)
     }
 
     fn upgrade(&self, py: Python<'_>, version: u32) -> Result<(), Fault> {

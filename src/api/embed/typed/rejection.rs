@@ -104,10 +104,14 @@ impl Rejection {
     }
 }
 
-/// The reply to a callback that has panicked. `None`: the panic has no message, so it is meant to end the replica.
+/// `None`: the panic has no message, so it is meant to end the replica.
+pub(crate) fn panic_message(panic: &(dyn Any + Send)) -> Option<&str> {
+    panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied())
+}
+
+/// The reply to a callback that has panicked, if the panic has a message.
 pub(crate) fn failed_reply(panic: &(dyn Any + Send)) -> Option<Box<[u8]>> {
-    let text =
-        panic.downcast_ref::<String>().map(String::as_str).or(panic.downcast_ref::<&str>().copied())?;
+    let text = panic_message(panic)?;
     let (text, mut reply) = (String::from_iter(text.chars().take(FAILED_TEXT_MAX)), Vec::new());
     Rejection::new(FAILED, format!("the command has failed, and has no effect: {text}")).write(&mut reply);
     Some(reply.into())
