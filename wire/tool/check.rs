@@ -61,7 +61,7 @@ pub fn check(inputs: Vec<CaptureInput>, order: Order, host: &mut dyn Host) -> Ch
 }
 
 /// Reads an input once more, to find the lines of the packets that prove a violation.
-pub fn look_up(report: &mut CheckReport, input: usize, mut stream: impl DatagramStream) {
+pub fn look_up(report: &mut CheckReport, input: usize, stream: &mut dyn DatagramStream) {
     let wanted = report.wanted(input);
     let mut next = wanted.iter().peekable();
     let mut spare = Vec::new();

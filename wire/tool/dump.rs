@@ -59,8 +59,11 @@ pub enum DumpFormat {
 pub trait Host {
     /// Called when the rest of an input cannot be read. The other inputs continue.
     fn failed(&mut self, name: &str, error: capture::CaptureError);
-    /// Called when no input has data yet. Waits a moment. Returns false to stop reading.
-    fn wait(&mut self) -> bool;
+    /// Called when no input has data yet. Waits a moment. Returns false to stop reading, which suits
+    /// files and pipes: a file has all its data, and reading from a pipe waits.
+    fn wait(&mut self) -> bool {
+        false
+    }
     /// Called whenever an input turns out to lack more packets, with all its gaps so far.
     fn note_gaps(&mut self, _name: &str, _gaps: CaptureGaps) {}
     /// Called when the filter first leaves out a packet that it cannot judge.

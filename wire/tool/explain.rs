@@ -52,7 +52,7 @@ pub struct ExplainOptions {
 /// How much a view needs to know of each step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Detail {
-    /// No text of values, and no losses.
+    /// No text of values, but the loss of any packet, even in a capture that is no trace.
     Counts,
     /// No text of values, but the loss of any packet.
     Packets,

@@ -31,7 +31,6 @@ pub fn instances<'a>(packet: &Packet<'a>) -> impl Iterator<Item = Range> + use<'
 pub fn led_ballot(packet: &Packet) -> Option<Ballot> {
     let ballot = match packet.body {
         Body::Phase2a(body, _) => body.ballot(packet.sender),
-        Body::Phase2aFragment(body, _) => body.whole.ballot(packet.sender),
         Body::Watermark(body) => body.ballot.get(),
         Body::Ack(body, _) if packet.has(flags::LEADING) => body.ballot.get(),
         _ => return None,

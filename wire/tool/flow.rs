@@ -18,9 +18,9 @@ mod event;
 mod gather;
 mod html;
 mod layout;
+mod retries;
 mod svg;
 
-use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, Filter, Host};
 use crate::text::TextBuffer;
 
@@ -59,13 +59,11 @@ pub struct FlowSummary {
     pub events: usize,
     /// Packets left out for lack of room.
     pub left_out: u64,
-    /// Frames without a complete datagram of ours.
-    pub frames: SkippedFrames,
 }
 
 /// Draws the packets of the inputs that the filter accepts.
 pub fn flow(inputs: Vec<CaptureInput>, options: &FlowOptions, host: &mut dyn Host) -> (String, FlowSummary) {
-    let (gathered, frames) = gather::gather(inputs, options, host);
+    let gathered = gather::gather(inputs, options, host);
     let mut text = TextBuffer::default();
     match options.format {
         PictureFormat::Svg => svg::picture(&mut text, &gathered, &options.title, true),
@@ -76,7 +74,6 @@ pub fn flow(inputs: Vec<CaptureInput>, options: &FlowOptions, host: &mut dyn Hos
         packets: gathered.packets,
         events: gathered.events.len(),
         left_out: gathered.left_out,
-        frames,
     };
     (text.0, summary)
 }

@@ -147,9 +147,7 @@ impl Read for Live {
                 return Err(io::ErrorKind::WouldBlock.into());
             }
         }
-        let rest = &self.capture[self.given..];
-        let length = rest.len().min(buffer.len());
-        buffer[..length].copy_from_slice(&rest[..length]);
+        let length = (&self.capture[self.given..]).read(buffer)?;
         self.given += length;
         Ok(length)
     }

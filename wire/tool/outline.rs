@@ -63,8 +63,7 @@ pub struct FoundPart<'a> {
 
 /// The packets of a datagram in order. Those of a bundle follow the bundle itself.
 pub fn parts(datagram: &CapturedDatagram) -> impl Iterator<Item = FoundPart<'_>> {
-    // The trace of the sender has shown them already, each with the role that it is for.
-    let opens_bundles = datagram.note.process.is_none() || datagram.note.direction != Some(Direction::Out);
+    let opens_bundles = !repeats_bundled(datagram);
     let mut rest = datagram.bytes.len();
     wire::split(&datagram.bytes).enumerate().flat_map(move |(index, bytes)| {
         rest -= bytes.len();
@@ -89,6 +88,11 @@ pub fn parts(datagram: &CapturedDatagram) -> impl Iterator<Item = FoundPart<'_>>
         });
         iter::once(FoundPart { part, bytes, is_bundled: false }).chain(bundled)
     })
+}
+
+/// Whether the capture is the sender's trace, which shows each packet of a bundle before the bundle itself.
+pub fn repeats_bundled(datagram: &CapturedDatagram) -> bool {
+    datagram.note.process.is_some() && datagram.note.direction == Some(Direction::Out)
 }
 
 impl<'a> Part<'a> {
@@ -143,9 +147,10 @@ impl Front {
                 session: sender.incarnation,
                 number: u64::from_be_bytes(*body.first_chunk()?),
             },
-            Kind::Submit if carried > size_of::<Submit>() => {
+            Kind::Submit => {
                 let (body, _) = Submit::ref_from_prefix(body).ok()?;
-                Front::Submit { session: body.session.get(), number: body.number() }
+                let has_entry = carried > size_of::<Submit>() || body.ends.get() != 0;
+                has_entry.then(|| Front::Submit { session: body.session.get(), number: body.number() })?
             }
             Kind::Phase2a => {
                 let (body, _) = Phase2a::ref_from_prefix(body).ok()?;

@@ -46,8 +46,6 @@ pub struct Stat {
     malformed: u64,
     /// Packets that the capture cut within their header.
     cut_short: u64,
-    /// Packets that cannot be read without a key.
-    sealed: u64,
     frames: SkippedFrames,
 }
 
@@ -65,6 +63,11 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
     let (mut interpreter, mut events) = (Interpreter::new(&inputs, filter, Detail::Counts), Vec::new());
     stat.frames = crate::sighting::each(inputs, filter, host, |sighting| {
         interpreter.see(&sighting, &mut events);
+        for event in &events {
+            if let Step::Lost { packet, .. } = &event.step {
+                stat.counts.lose(sighting.file, packet);
+            }
+        }
         if sighting.wanted {
             stat.see(&sighting, &events, &interpreter);
         }
@@ -96,7 +99,6 @@ impl Stat {
             }
         }
         let Some(row) = self.counts.see(sighting, outline) else { return };
-        self.sealed += u64::from(sighting.part.lacks_key());
         row.repeats += u64::from(is_repeat);
         if interpreter.is_comparison() {
             row.compared += 1;
@@ -122,4 +124,4 @@ fn repairs(kind: Kind) -> bool {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -10,7 +10,7 @@ mod times;
 
 use crate::dump::{CaptureInput, Filter, Host, InstanceFilter};
 use crate::explain::{Detail, Event, Interpreter, Lines, Step};
-use crate::facts::EntryId;
+use crate::facts::{EntryId, entry_ids};
 use crate::outline::Front;
 use crate::sighting::{self, Sighting};
 use crate::text::TextBuffer;
@@ -46,6 +46,8 @@ pub struct StoryScope {
     earlier_starts: Vec<Option<u64>>,
     /// Some packets cannot be read without a key.
     is_sealed: bool,
+    /// A batch that may hold the subject is cut, so entries and instances cannot be matched.
+    is_cut: bool,
 }
 
 /// Reads the captures for the first time.
@@ -68,27 +70,21 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
     sighting::each(inputs, &Filter::default(), host, |sighting| {
         found.is_sealed |= sighting.part.lacks_key();
         let Some((outline, packet)) = sighting.message() else { return };
-        let Some(packet) = packet else {
-            if let Front::Submit { session, number } = outline.front {
-                piece((outline.sender.id, session, number), None, None);
+        match (outline.front, outline.front.proposal(), packet.map(|packet| packet.body)) {
+            (Front::Submit { session, number }, _, body) => {
+                let client = outline.sender.id;
+                let entry =
+                    if let Some(Body::Submit(body, bytes)) = body { body.entry(client, bytes) } else { None };
+                piece((client, session, number), entry.as_ref(), None);
             }
-            return;
-        };
-        match packet.body {
-            Body::Submit(body, bytes) => {
-                if let Some(entry) = body.entry(packet.sender.id, bytes) {
-                    piece((entry.client, entry.incarnation, entry.number), Some(&entry), None);
-                }
-            }
-            Body::Phase2a(_, batch) | Body::Repair(_, batch) => {
-                let Some((instance, _)) = outline.front.proposal() else { return };
-                for entry in batch.entries() {
-                    let id = (entry.client, entry.incarnation, entry.number);
+            (_, Some((instance, _)), Some(Body::Phase2a(_, batch) | Body::Repair(_, batch))) => {
+                for (id, entry) in entry_ids(batch).zip(batch.entries()) {
                     piece(id, Some(&entry), Some(instance));
-                    if subject == Subject::Instance(instance) {
-                        found.entries.insert(id);
-                    }
+                    found.entries.extend((subject == Subject::Instance(instance)).then_some(id));
                 }
+            }
+            (_, Some((instance, _)), None) => {
+                found.is_cut |= !matches!(subject, Subject::Instance(other) if other != instance);
             }
             _ => {}
         }
@@ -138,7 +134,11 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
             Subject::Instance(instance) => format!("instance {instance}"),
             Subject::Value { client, number } => format!("entry {number} of client {client}"),
         };
-        let cause = if found.is_sealed { "can be read without --key FILE" } else { "is in the capture" };
+        let cause = match found {
+            StoryScope { is_sealed: true, .. } => "can be read without --key FILE",
+            StoryScope { is_cut: true, .. } => "can be read, but the capture has cut batches",
+            _ => "is in the capture",
+        };
         return format!("nothing about {subject} {cause}\n");
     }
     writeln!(text);
@@ -162,7 +162,7 @@ impl StoryScope {
                 let entry = |number| (outline.sender.id, session, number);
                 self.entries.range(entry(number)..=entry(number.saturating_add(1))).next().is_some()
             }
-            _ => matches!(outline.kind, Kind::Ack | Kind::Report) || sighting.wanted,
+            _ => matches!(outline.kind, Kind::Submit | Kind::Ack | Kind::Report) || sighting.wanted,
         })
     }
 
@@ -186,6 +186,7 @@ impl StoryScope {
     fn write_places(&self, to: &mut TextBuffer, subject: Subject) {
         let Subject::Value { client, number } = subject else { return };
         let place = match (self.instances.first().zip(self.instances.last()), self.instances.len()) {
+            (None, _) if self.is_cut => "its instance is unknown, because the capture has cut batches".into(),
             (None, _) => "in no instance that the capture shows".into(),
             (Some((first, _)), 1) => format!("in instance {first}"),
             (Some((first, last)), count) => format!("in {count} instances, from {first} to {last}"),

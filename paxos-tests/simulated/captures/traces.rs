@@ -73,7 +73,7 @@ pub fn checked(captures: Vec<Vec<u8>>, order: Order) -> CheckReport {
     };
     let mut report = check(captures.iter().map(input).collect(), order, &mut Silent);
     for (at, bytes) in captures.iter().enumerate() {
-        wire_tool::check::look_up(&mut report, at, Capture::new(&bytes[..]));
+        wire_tool::check::look_up(&mut report, at, &mut Capture::new(&bytes[..]));
     }
     report
 }

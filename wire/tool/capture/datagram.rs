@@ -115,26 +115,21 @@ struct Ip<'a> {
 
 impl<'a> Ip<'a> {
     fn of(net: &LaxNetSlice<'a>) -> Option<Ip<'a>> {
-        match net {
-            LaxNetSlice::Ipv4(ip) => Some(Ip {
-                source: ip.header().source_addr().into(),
-                destination: ip.header().destination_addr().into(),
-                later_fragment: ip.header().fragments_offset().value() > 0,
-                payload: ip.payload().clone(),
-            }),
+        let payload = net.ip_payload_ref()?.clone();
+        let (source, destination, offset) = match net {
+            LaxNetSlice::Ipv4(ip) => {
+                let ip = ip.header();
+                (ip.source_addr().into(), ip.destination_addr().into(), ip.fragments_offset().value())
+            }
             LaxNetSlice::Ipv6(ip) => {
                 // Its header is the last one before that of UDP: 13 bits of offset, three of others.
                 let header = ip.extensions().slice().last_chunk::<8>();
                 let offset = header.map_or(0, |header| u16::from_be_bytes([header[2], header[3]]) >> 3);
-                Some(Ip {
-                    source: ip.header().source_addr().into(),
-                    destination: ip.header().destination_addr().into(),
-                    later_fragment: ip.payload().fragmented && offset > 0,
-                    payload: ip.payload().clone(),
-                })
+                (ip.header().source_addr().into(), ip.header().destination_addr().into(), offset)
             }
-            _ => None,
-        }
+            _ => return None,
+        };
+        Some(Ip { source, destination, later_fragment: payload.fragmented && offset > 0, payload })
     }
 
     fn is_udp_fragment(&self) -> bool {

@@ -77,7 +77,7 @@ impl fmt::Display for CaptureError {
                     write!(f, ", passed over {frames} of them")?;
                 }
                 f.write_str(". Supported are")?;
-                for (index, link) in LinkType::SUPPORTED.iter().enumerate() {
+                for (index, link) in LinkType::supported().enumerate() {
                     write!(f, "{} {link}", if index == 0 { "" } else { "," })?;
                 }
                 Ok(())

@@ -12,7 +12,7 @@ const ROOM_MAX: usize = RECORD_MAX + ROOM;
 /// Reads records. It reads from the file only when the buffer holds fewer bytes than requested.
 pub struct RecordReader<R> {
     reader: R,
-    buffer: Box<[u8]>,
+    buffer: Vec<u8>,
     /// The current record begins here in `buffer`, or behind the bytes of it that were skipped.
     kept: usize,
     /// `buffer[start..end]` was read from the file, but not yet taken.
@@ -28,7 +28,7 @@ pub struct RecordReader<R> {
 
 impl<R: Read> RecordReader<R> {
     pub fn new(reader: R) -> RecordReader<R> {
-        let buffer = vec![0; ROOM].into_boxed_slice();
+        let buffer = vec![0; ROOM];
         RecordReader { reader, buffer, kept: 0, start: 0, end: 0, passing: 0, offset: 0, record_at: 0 }
     }
 
@@ -118,7 +118,7 @@ impl<R: Read> RecordReader<R> {
             (self.kept, self.start, self.end) = (0, 0, 0);
         } else if self.end == self.buffer.len() {
             if self.kept == 0 {
-                self.grow();
+                self.buffer.resize(ROOM_MAX, 0);
             }
             self.buffer.copy_within(self.kept..self.end, 0);
             (self.kept, self.start, self.end) = (0, self.start - self.kept, self.end - self.kept);
@@ -133,13 +133,6 @@ impl<R: Read> RecordReader<R> {
                 Err(error) => return Err(CaptureError::Io(error)),
             }
         }
-    }
-
-    /// Enlarges the buffer, once, for a record that does not fit.
-    fn grow(&mut self) {
-        let mut larger = vec![0; ROOM_MAX].into_boxed_slice();
-        larger[..self.end].copy_from_slice(&self.buffer[..self.end]);
-        self.buffer = larger;
     }
 }
 

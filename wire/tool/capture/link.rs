@@ -23,21 +23,12 @@ impl LinkType {
     pub(crate) const LINUX_COOKED_2: LinkType = LinkType(276);
 
     /// The types that [`LinkType::network`] can read.
-    pub(crate) const SUPPORTED: [LinkType; 10] = [
-        LinkType::NULL,
-        LinkType::ETHERNET,
-        LinkType::RAW_BSD,
-        LinkType::RAW_OPENBSD,
-        LinkType::RAW,
-        LinkType::LOOP,
-        LinkType::LINUX_COOKED,
-        LinkType::IPV4,
-        LinkType::IPV6,
-        LinkType::LINUX_COOKED_2,
-    ];
+    pub(super) fn supported() -> impl Iterator<Item = LinkType> {
+        (0..=LinkType::LINUX_COOKED_2.0).map(LinkType).filter(|link| link.is_supported())
+    }
 
     pub(super) fn is_supported(self) -> bool {
-        LinkType::SUPPORTED.contains(&self)
+        self.network(&[0; 20]).is_some()
     }
 
     /// The Ethernet type and the bytes behind the link header. `None` if the frame ends within the
@@ -126,7 +117,7 @@ mod tests {
     fn a_link_type_is_supported_when_its_frames_can_be_read() {
         for number in 0..1000 {
             let link = LinkType(number);
-            assert_eq!(link.network(&[0x45; 100]).is_some(), link.is_supported(), "{link}");
+            assert_eq!(link.network(&[0x45; 100]).is_some(), LinkType::supported().any(|one| one == link));
             assert_eq!(link.network(&[]), None, "{link}");
         }
     }

@@ -112,21 +112,21 @@ impl PcapNg {
             return Err(format!("pcapng of version {major}.{minor}, not 1"));
         }
         self.interfaces.clear();
-        let application = options(self.order, &content[16..]).find(|(code, _)| *code == option::APPLICATION);
-        self.of_process = application.is_some_and(|(_, name)| name.starts_with(APPLICATION.as_bytes()));
+        let application = first_option(self.order, &content[16..], option::APPLICATION);
+        self.of_process = application.is_some_and(|name| name.starts_with(APPLICATION.as_bytes()));
         Ok(())
     }
 
     fn read_statistics(&mut self, content: &[u8]) {
         let (order, Some(rest)) = (self.order, content.get(12..)) else { return };
-        if let Some(comment) = comment(order, rest) {
+        if let Some(comment) = first_option(order, rest, option::COMMENT).map(|text| lossy(text, COMMENT_MAX))
+        {
             self.gaps = self.gaps + CaptureGaps::from_comment(&comment);
             join(&mut self.remark, comment);
         }
         if !self.of_process
             && let Some(interface) = self.interfaces.get_mut(order.u32(content, 0) as usize)
-            && let Some((_, value)) =
-                options(order, rest).find(|(code, value)| *code == option::DROPPED && value.len() == 8)
+            && let Some(value) = first_option(order, rest, option::DROPPED).filter(|value| value.len() == 8)
         {
             let new = (order.i64(value, 0) as u64).saturating_sub(interface.dropped);
             interface.dropped += new;
@@ -197,10 +197,9 @@ fn options(order: ByteOrder, mut rest: &[u8]) -> impl Iterator<Item = (u16, &[u8
     })
 }
 
-/// The first comment in the options.
-fn comment(order: ByteOrder, content: &[u8]) -> Option<String> {
-    let (_, text) = options(order, content).find(|(code, _)| *code == option::COMMENT)?;
-    Some(lossy(text, COMMENT_MAX))
+/// The value of the first option with this code.
+fn first_option(order: ByteOrder, content: &[u8], wanted: u16) -> Option<&[u8]> {
+    options(order, content).find_map(|(code, value)| (code == wanted).then_some(value))
 }
 
 /// The first bytes of a text, which may be invalid UTF-8.

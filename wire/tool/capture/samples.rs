@@ -31,10 +31,6 @@ impl Host for Heard {
     fn warn(&mut self, sentence: &str) {
         self.warnings.push(sentence.into());
     }
-
-    fn wait(&mut self) -> bool {
-        false
-    }
 }
 
 pub fn inputs<F: AsRef<[u8]>>(files: &[F]) -> Vec<CaptureInput<'_>> {
@@ -120,11 +116,11 @@ pub fn passage(direction: Direction) -> Passage {
 
 /// An IP packet from [`SOURCE`] to [`DESTINATION`].
 pub fn udp(payload: &[u8]) -> Vec<u8> {
-    udp_from(5000, payload)
+    udp_between(5000, 7000, payload)
 }
 
-pub fn udp_from(port: u16, payload: &[u8]) -> Vec<u8> {
-    let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(port, 7000);
+pub fn udp_between(from: u16, to: u16, payload: &[u8]) -> Vec<u8> {
+    let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(from, to);
     let mut ip = Vec::with_capacity(builder.size(payload.len()));
     builder.write(&mut ip, payload).expect("a vector takes it");
     ip

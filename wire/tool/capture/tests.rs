@@ -42,7 +42,7 @@ fn sequences_and_times(file: &[u8]) -> Vec<(u64, i64)> {
 
 #[test]
 fn every_supported_link_type_leads_to_the_datagram() {
-    for link in LinkType::SUPPORTED {
+    for link in LinkType::supported() {
         let file = PcapFile::new(ByteOrder::Little, PcapFile::US, link);
         let file = file.record((1, 2), &frame(link, &udp(&packet(7))), WHOLE);
         assert_eq!(sequences_and_times(&file.bytes), [(7, 1_000_002)], "{link}");
@@ -427,9 +427,9 @@ fn any_bytes_are_read_without_a_panic() {
 
 #[test]
 fn random_frames_are_sorted_without_a_panic() {
-    let mut numbers = Numbers(0xF4A3E5);
+    let (mut numbers, links) = (Numbers(0xF4A3E5), Vec::from_iter(LinkType::supported()));
     for round in 0..100_000 {
-        let link = LinkType::SUPPORTED[numbers.below(LinkType::SUPPORTED.len())];
+        let link = links[numbers.below(links.len())];
         let mut bytes = frame(link, &udp(&packet(7)));
         for _ in 0..=numbers.below(6) {
             let at = numbers.below(bytes.len().min(60));

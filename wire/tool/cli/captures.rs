@@ -52,10 +52,6 @@ impl Host for Talk {
         self.fail(&format!("{name}: {error}"));
     }
 
-    fn wait(&mut self) -> bool {
-        false // a file has all its data, and reading from a pipe waits
-    }
-
     fn note_gaps(&mut self, name: &str, gaps: CaptureGaps) {
         self.gaps.insert(name.into(), gaps);
     }
@@ -107,7 +103,7 @@ impl CaptureArgs {
         for path in &self.files {
             match open(path, inputs.len()) {
                 Ok(reader) => {
-                    let stream = opened(Capture::new(reader), keys.as_ref());
+                    let stream = opened(Box::new(Capture::new(reader)), keys.as_ref());
                     inputs.push(CaptureInput { name: name(path), stream });
                     paths.push(path.clone());
                 }
@@ -120,14 +116,14 @@ impl CaptureArgs {
     /// Opens a capture a second time, unless it is a pipe.
     pub fn reopen(&self, path: &Path) -> Option<Box<dyn DatagramStream>> {
         let file = is_file(path).then(|| open_file(path).ok()).flatten()?;
-        Some(opened(Capture::new(file), self.key.keys().ok()?.as_ref()))
+        Some(opened(Box::new(Capture::new(file)), self.key.keys().ok()?.as_ref()))
     }
 }
 
 /// The stream, with its sealed packets opened if there are keys.
-pub fn opened<'a>(stream: impl DatagramStream + 'a, keys: Option<&Keys>) -> Box<dyn DatagramStream + 'a> {
+pub fn opened<'a>(stream: Box<dyn DatagramStream + 'a>, keys: Option<&Keys>) -> Box<dyn DatagramStream + 'a> {
     match keys {
-        None => Box::new(stream),
+        None => stream,
         Some(keys) => Box::new(Unsealed::new(stream, keys.clone())),
     }
 }

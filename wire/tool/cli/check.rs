@@ -81,9 +81,9 @@ fn judge(args: &CheckCapturesArgs) -> Result<ExitCode, String> {
     let mut report = check(inputs, order, &mut talk);
     for (at, path) in paths.iter().enumerate() {
         if !report.wanted(at).is_empty()
-            && let Some(stream) = args.captures.reopen(path)
+            && let Some(mut stream) = args.captures.reopen(path)
         {
-            look_up(&mut report, at, stream);
+            look_up(&mut report, at, &mut *stream);
         }
     }
     let text = if args.json { report.json(&files) } else { report.text(&files) };

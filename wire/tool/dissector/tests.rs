@@ -2,7 +2,7 @@
 
 use super::dissector;
 use crate::capture::LinkType;
-use crate::capture::samples::{bundle, example, examples, frame, packet, pcap, udp, udp_from};
+use crate::capture::samples::{bundle, example, examples, frame, packet, pcap, udp, udp_between};
 use crate::dump::walk::{number, walk};
 use std::process::{Command, Output};
 use tempfile::TempDir;
@@ -252,9 +252,9 @@ fn malformed_packets_are_flagged_with_the_reason() {
 #[test]
 #[ignore = "needs tshark"]
 fn a_port_of_another_protocol_carries_our_packets_and_those_of_its_owner() {
-    let mut bacnet = udp_from(47808, &[0x81, 0x0B, 0, 8, 1, 0, 0x10, 8]);
+    let mut bacnet = udp_between(47808, 7000, &[0x81, 0x0B, 0, 8, 1, 0, 0x10, 8]);
     bacnet.copy_within(20..22, 22); // It has this port at both ends.
-    let ours = (7000..=7009).chain(32768..=u16::MAX).map(|port| udp_from(port, &packet(0)));
+    let ours = (7000..=7009).chain(32768..=u16::MAX).map(|port| udp_between(port, 7000, &packet(0)));
     let tshark = Tshark::with_ip_packets(std::iter::once(bacnet).chain(ours));
     assert_eq!(tshark.run(&["-Y", "!paxos", "-T", "fields", "-e", "bvlc.function"]), "0x0b\n");
 }

@@ -59,7 +59,7 @@ fn a_key_opens_the_packets_of_a_bundle_and_without_it_a_filter_warns() {
         let length = sealer(proposer).seal(&mut outer, layout, proposer, stamp, to, &body, &tail);
         let file = pcap(&[on_ethernet(&outer[..length])]);
 
-        let opened = Unsealed::new(Capture::new(&file[..]), keys.clone());
+        let opened = Unsealed::new(Box::new(Capture::new(&file[..])), keys.clone());
         assert_eq!(dumped(opened, &[Kind::Hello], Depth::Line), ["A2 hello  [bundled]"]);
         let closed = dumped(Capture::new(&file[..]), &[Kind::Hello], Depth::Line);
         assert!(matches!(&closed[..], [warning] if warning.contains("1 of the sealed")), "{closed:?}");

@@ -7,7 +7,6 @@ use crate::text::{RelativeTime, printable, push};
 use anstyle::Style;
 use std::fmt;
 use std::net::SocketAddr;
-use std::sync::Arc;
 
 /// Prints the packets of one datagram after another. Each column of addresses is as wide as the
 /// widest address so far, because later ones are not known yet.
@@ -19,30 +18,15 @@ pub struct LinePrinter {
     destination: usize,
     /// Width of the names of processes; 0 until a trace names one.
     process: usize,
-    /// The route of the last datagram, and its text. Most datagrams have the route of the one
-    /// before.
-    route: Option<Route>,
+    /// The addresses and the note of an earlier datagram, and the text of its route. Most datagrams have the
+    /// route of the one before.
+    addresses: Option<(SocketAddr, SocketAddr)>,
+    note: Note,
     route_text: String,
     /// The beginning of all lines of a datagram: its time and route.
     place: String,
     /// The comment on the datagram, until its first line is printed.
     comment: String,
-}
-
-/// The addresses of a datagram, and the process whose trace contains it.
-#[derive(PartialEq, Eq)]
-struct Route {
-    process: Option<Arc<str>>,
-    direction: Option<Direction>,
-    source: SocketAddr,
-    destination: SocketAddr,
-}
-
-impl Route {
-    fn is(&self, datagram: &CapturedDatagram) -> bool {
-        (self.source, self.destination) == (datagram.source, datagram.destination)
-            && (self.direction, &self.process) == (datagram.note.direction, &datagram.note.process)
-    }
 }
 
 impl LinePrinter {
@@ -54,7 +38,9 @@ impl LinePrinter {
 
     /// Begins a datagram.
     pub fn begin(&mut self, datagram: &CapturedDatagram, time_ns: i128) {
-        if !self.route.as_ref().is_some_and(|route| route.is(datagram)) {
+        if self.addresses != Some((datagram.source, datagram.destination))
+            || (self.note.direction, &self.note.process) != (datagram.note.direction, &datagram.note.process)
+        {
             self.set_route(datagram);
         }
         self.comment.clear();
@@ -89,12 +75,7 @@ impl LinePrinter {
             let (name, width) = (printable(process.as_deref().unwrap_or_default().chars()), self.process);
             push(&mut self.route_text, format_args!(" {name:<width$} {direction}"));
         }
-        self.route = Some(Route {
-            process: process.clone(),
-            direction: *direction,
-            source: datagram.source,
-            destination: datagram.destination,
-        });
+        (self.addresses, self.note) = (Some((datagram.source, datagram.destination)), datagram.note.clone());
         let (from, to) = (self.source, self.destination);
         push(&mut self.route_text, format_args!(" {source:>from$} > {destination:<to$}"));
     }

@@ -9,19 +9,19 @@ use wire::{Body, Bundle, Keys, Kind, Layout, Packet, Stamp};
 
 /// A stream whose sealed packets are replaced by what they would be without a key. Those that
 /// cannot be opened stay sealed.
-pub struct Unsealed<S> {
-    stream: S,
+pub struct Unsealed<'a> {
+    stream: Box<dyn DatagramStream + 'a>,
     opener: Opener,
     keys: Keys,
 }
 
-impl<S> Unsealed<S> {
-    pub fn new(stream: S, keys: Keys) -> Unsealed<S> {
+impl<'a> Unsealed<'a> {
+    pub fn new(stream: Box<dyn DatagramStream + 'a>, keys: Keys) -> Unsealed<'a> {
         Unsealed { stream, opener: Opener::new(keys.clone()), keys }
     }
 }
 
-impl<S: DatagramStream> DatagramStream for Unsealed<S> {
+impl DatagramStream for Unsealed<'_> {
     fn next(&mut self, spare: &mut Vec<u8>) -> StreamItem {
         match self.stream.next(spare) {
             StreamItem::Datagram(datagram) => {
@@ -37,20 +37,6 @@ impl<S: DatagramStream> DatagramStream for Unsealed<S> {
 
     fn gaps(&self) -> CaptureGaps {
         self.stream.gaps()
-    }
-}
-
-impl DatagramStream for Box<dyn DatagramStream + '_> {
-    fn next(&mut self, spare: &mut Vec<u8>) -> StreamItem {
-        (**self).next(spare)
-    }
-
-    fn skipped(&self) -> SkippedFrames {
-        (**self).skipped()
-    }
-
-    fn gaps(&self) -> CaptureGaps {
-        (**self).gaps()
     }
 }
 

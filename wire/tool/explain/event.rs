@@ -48,8 +48,4 @@ impl Event {
     pub fn sent(self, sender: SenderId, receiver: Option<Receiver>) -> Event {
         Event { sender: Some(sender), receiver, ..self }
     }
-
-    pub fn is_first(&self) -> bool {
-        matches!(self.occurrence, Occurrence::First { .. })
-    }
 }

@@ -109,7 +109,7 @@ impl<'a> Interpreter<'a> {
             taken: RecentMap::default(),
             values: ValueReader::new(detail),
             addresses: Addresses::default(),
-            traces: Traces::new(inputs.iter().map(|input| input.name.as_str())),
+            traces: Traces::new(inputs.iter().map(|input| input.name.as_str()), detail),
             requests: Requests::default(),
             cause: None,
             log: Log::default(),
@@ -119,6 +119,7 @@ impl<'a> Interpreter<'a> {
     }
 
     /// Replaces `events` with what this packet shows. It must see all packets. A further copy shows no step.
+    /// A loss among the events is one of the capture that has this packet.
     pub fn see(&mut self, sighting: &Sighting, events: &mut Vec<Event>) {
         let packet = if let Part::Packet(packet) = &sighting.part { Some(packet) } else { None };
         if let Some(packet) = packet.filter(|_| !sighting.is_bundled) {
@@ -127,9 +128,7 @@ impl<'a> Interpreter<'a> {
         self.cause =
             sighting.outline.and_then(|outline| self.requests.cause(sighting.datagram, &outline, packet));
         self.find_steps(sighting);
-        if self.detail > Detail::Counts {
-            self.find_losses(sighting);
-        }
+        self.find_losses(sighting);
         events.clear();
         std::mem::swap(events, &mut self.events);
     }
@@ -167,7 +166,7 @@ impl<'a> Interpreter<'a> {
             return;
         };
         let (time_ns, kind) = (sighting.time_ns, outline.kind.whole());
-        self.log.leader.hear(outline.sender, time_ns);
+        self.log.leader.hear(&outline, time_ns);
         let led = match (&packet, outline.front) {
             (Some(packet), _) => led_ballot(packet),
             (None, Front::Phase2a { ballot, .. }) => Some(ballot),
@@ -220,10 +219,9 @@ impl<'a> Interpreter<'a> {
             Body::Submit(body, piece) => match body.entry(packet.sender.id, piece) {
                 Some(entry) => self.submit(message, entry.incarnation, entry.number, Some(entry)),
                 None => {
-                    self.report_once((Kind::Submit as u8, message.origin()), message.sending, |_| Event {
-                        is_hidden: true,
-                        ..message.event(Receiver::Group(Role::Proposer), Step::Question)
-                    })
+                    let step = Step::Question { session: body.session.get() };
+                    let event = Event { is_hidden: true, ..message.event(Receiver::Unknown, step) };
+                    self.report_once((Kind::Submit as u8, message.origin()), message.sending, |_| event);
                 }
             },
             Body::Phase1a(body) => self.prepare(message, body),

@@ -3,10 +3,11 @@
 use super::step::{Decision, EarlierVote, Evidence, Step};
 use super::values::Contents;
 use crate::facts::EntryId;
+use crate::outline::Outline;
 use crate::votes::Stances;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
-use wire::{Ballot, ProcessId, Range, Role, Run};
+use wire::{Ballot, Kind, Range, Role, Run, flags};
 
 /// How many instances are kept. A leader has at most half as many in flight.
 const INSTANCES_MAX: usize = 4096;
@@ -71,13 +72,19 @@ pub struct Leadership {
     pub sequence: u64,
     /// When its proposer last sent anything.
     pub heard_ns: i128,
+    /// When it last offered the lead to another proposer.
+    pub offered_ns: Option<i128>,
     pub has_resigned: bool,
 }
 
 impl Leadership {
-    pub fn hear(&mut self, sender: ProcessId, time_ns: i128) {
-        if (sender.role, sender.id) == (Role::Proposer, self.ballot.proposer()) {
+    pub fn hear(&mut self, outline: &Outline, time_ns: i128) {
+        const OFFER: u8 = flags::LEADING | flags::WAITING;
+        if (outline.sender.role, outline.sender.id) == (Role::Proposer, self.ballot.proposer()) {
             self.heard_ns = time_ns;
+            if outline.kind == Kind::Heartbeat && outline.header.flags & OFFER == OFFER {
+                self.offered_ns = Some(time_ns);
+            }
         }
     }
 }

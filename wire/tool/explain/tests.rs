@@ -8,6 +8,7 @@ use crate::capture::samples::run::{
 use crate::capture::samples::{Heard, inputs};
 use crate::dump::InstanceFilter;
 use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
+use crate::stat::{self, tests::counted};
 use std::time::Duration;
 use wire::{
     Ack, Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, ProcessId,
@@ -127,18 +128,21 @@ impl Scene {
         self.send((Role::Proposer, 1), flags::DECIDED, &body, &[entry.as_bytes(), text.as_bytes()])
     }
 
-    /// The steps of the whole run, together with a trace of A2.
-    fn steps_with_trace(&self, trace: Vec<u8>) -> Vec<String> {
-        let files = [self.run.whole(), trace];
-        let mut inputs = inputs(&files);
-        inputs[1].name = "A2.pcap".into();
-        steps(&explained_with(inputs, ExplainOptions::default()).text)
-    }
-
     /// The lines without their times, and with single blanks.
     fn steps(&self) -> Vec<String> {
         steps(&explained(&[self.run.whole()], Filter::default()).text)
     }
+}
+
+/// A whole run, together with a trace of A2.
+pub fn with_trace(files: &[Vec<u8>; 2]) -> Vec<CaptureInput<'_>> {
+    let mut inputs = inputs(files);
+    inputs[1].name = "A2.pcap".into();
+    inputs
+}
+
+pub fn steps_with_trace(run: &SampleRun, trace: Vec<u8>) -> Vec<String> {
+    steps(&explained_with(with_trace(&[run.whole(), trace]), ExplainOptions::default()).text)
 }
 
 struct Explanation {
@@ -160,11 +164,6 @@ fn explained_with(inputs: Vec<CaptureInput>, options: ExplainOptions) -> Explana
         summary: summary.to_string(),
         warnings: host.warnings,
     }
-}
-
-/// The tables of `wire stat`.
-pub fn counted(files: &[Vec<u8>]) -> String {
-    crate::stat::text(&crate::stat::stat(inputs(files), &Filter::default(), &mut Heard::default()))
 }
 
 pub fn steps(text: &str) -> Vec<String> {
@@ -474,7 +473,7 @@ fn a_catch_up_takes_two_lines_and_a_comparison_is_no_catch_up() {
             r#"P1 → learners compare instance 1: "pear""#,
         ]
     );
-    let counted = counted(&[scene.run.whole()]);
+    let counted = stat::text(&counted(&[scene.run.whole()]));
     assert!(
         counted.contains("repairs: 2 catch-up, 0 fetch, 2 value")
             && counted.contains("comparisons: 2 packets")
@@ -489,7 +488,7 @@ fn cut_and_sealed_packets_get_their_remedy() {
     let Explanation { text, warnings, .. } = explained(std::slice::from_ref(&cut), Filter::default());
     assert!(text.ends_with("chosen by A1 and A2 (2 of 3): [cut from the capture]\n"), "{text}");
     assert!(matches!(&warnings[..], [one] if one.contains("--trace-snap 0")), "{warnings:?}");
-    assert!(counted(&[cut]).contains("an unknown number of values in 1 instance"));
+    assert!(stat::text(&counted(&[cut])).contains("an unknown number of values in 1 instance"));
 
     let Explanation { text, warnings, .. } = explained(&[scene.sealed()], Filter::default());
     assert!(
@@ -507,8 +506,9 @@ fn a_whole_copy_takes_the_place_of_a_cut_one_in_every_view() {
     // The whole copies come after the decisions.
     let files = [scene.run.pcap(0, 200, |_| true), scene.run.pcap(5_000, usize::MAX, |_| true)];
     assert_eq!(steps(&explained(&files, Filter::default()).text), scene.steps());
-    assert!(counted(&files).contains("\n300 values in 3 instances") && !counted(&files).contains("cut by"));
-    assert!(!drawn(&files).0.contains("cut from"));
+    let counted = stat::text(&counted(&files));
+    assert!(counted.contains("\n300 values in 3 instances") && !counted.contains("cut by"));
+    assert!(!drawn(inputs(&files)).0.contains("cut from"));
 }
 
 #[test]
@@ -542,15 +542,15 @@ fn the_elections_before_an_instance_belong_to_it() {
     assert_eq!(steps(&explained(&[scene.run.whole()], only).text), steps_before);
 }
 
-fn drawn(files: &[Vec<u8>]) -> (String, FlowSummary) {
+fn drawn(inputs: Vec<CaptureInput>) -> (String, FlowSummary) {
     let (filter, format) = (Filter::default(), PictureFormat::Svg);
     let options = FlowOptions { filter, is_explained: true, format, events_max: 100, title: String::new() };
-    flow(inputs(files), &options, &mut Heard::default())
+    flow(inputs, &options, &mut Heard::default())
 }
 
 #[test]
 fn the_picture_has_the_packets_that_have_a_line() {
-    let (picture, summary) = drawn(&[two_words().run.whole()]);
+    let (picture, summary) = drawn(inputs(&[two_words().run.whole()]));
     assert_eq!(summary.packets, 10, "all but the heartbeat, the repeated vote and the last watermark");
     let words = "instance 0: &quot;apple&quot; &quot;pear&quot;<";
     for label in
@@ -558,6 +558,23 @@ fn the_picture_has_the_packets_that_have_a_line() {
     {
         assert!(picture.contains(label), "{label}");
     }
+}
+
+#[test]
+fn the_picture_has_the_first_retry_that_arrives() {
+    let mut scene = Scene::default();
+    for _ in 0..9 {
+        scene.propose(FIRST, 0, &lines_of("apple\n"));
+    }
+    let files = [scene.run.whole(), scene.run.pcap(5, usize::MAX, |at| at >= 6)];
+    assert_eq!(drawn(with_trace(&files)).1.packets, 1 + 3 + 1);
+}
+
+#[test]
+fn a_planned_handover_is_no_silence() {
+    let (mut scene, offer) = (Scene::default(), flags::LEADING | flags::WAITING);
+    scene.watermark(FIRST, 0).send((Role::Proposer, 1), offer, &Heartbeat::new_zeroed(), &[]);
+    assert!(scene.prepare(SECOND).steps()[1].ends_with("; P1 has offered to hand over"));
 }
 
 #[test]
@@ -600,7 +617,7 @@ fn a_loss_needs_a_trace_that_goes_on_without_the_packet() {
     for _ in 0..15 {
         scene.after(100_000).watermark(FIRST, 0);
     }
-    let fourth_line = |trace: Vec<u8>| scene.steps_with_trace(trace).swap_remove(3);
+    let fourth_line = |trace: Vec<u8>| steps_with_trace(&scene.run, trace).swap_remove(3);
     let trace = |keep: fn(usize) -> bool| scene.run.pcap(5, usize::MAX, keep);
     assert_eq!(fourth_line(trace(|at| at != 1)), "P1 → acceptors lost at A2: accept instance 1, ballot 1.P1");
     assert_eq!(fourth_line(trace(|at| at < 2)), "A2 ends its trace stops here");
@@ -618,7 +635,7 @@ fn a_process_takes_no_step_between_its_end_and_its_return() {
             scene.vote(2, FIRST, instance..instance + 1);
         }
         scene.after(2_000_000).send((Role::Learner, 1), 0, &Hello::new_zeroed(), &[]);
-        let steps = scene.steps_with_trace(scene.run.pcap(0, usize::MAX, |at| at == 0));
+        let steps = steps_with_trace(&scene.run, scene.run.pcap(0, usize::MAX, |at| at == 0));
         let verb =
             |step: &String| if step.contains("accepted") { "votes".into() } else { step[3..].to_owned() };
         steps.iter().map(verb).collect::<Vec<_>>().join("; ")

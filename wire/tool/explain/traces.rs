@@ -4,6 +4,7 @@
 //! receives, and the process's trace goes on without it. A packet may also be late, because the network
 //! reorders it or the process is paused. So the trace must go on for a while before the packet counts as lost.
 
+use super::Detail;
 use super::event::Event;
 use super::step::{SentPacket, Step};
 use crate::capture::{Direction, omits_packets};
@@ -40,7 +41,7 @@ pub enum Owner {
 
 /// What the traces reveal.
 pub enum Finding {
-    Lost(SentPacket, Owner, SocketAddr),
+    Lost(SentPacket, Option<Owner>, SocketAddr),
     /// A process ends or returns. The number is the horizon at the end of its trace.
     Presence(Event, u64),
 }
@@ -48,6 +49,8 @@ pub enum Finding {
 pub struct Traces {
     /// By file: the process after which it is named.
     named: Vec<Option<Owner>>,
+    /// Captures that belong to no process are followed, too.
+    follows_all: bool,
     traces: Vec<Trace>,
     /// The packets that are awaited already, by sender and destination.
     sent: BTreeMap<(SenderId, SocketAddr), SequenceWindow>,
@@ -57,7 +60,7 @@ pub struct Traces {
 
 struct Trace {
     file: usize,
-    owner: Owner,
+    owner: Option<Owner>,
     incarnation: Option<u64>,
     last_ns: i128,
     /// The time of a recent packet. [`DRAIN_NS`] later, the trace has all that had arrived by then.
@@ -125,9 +128,10 @@ impl Owner {
 }
 
 impl Traces {
-    pub fn new<'a>(files: impl Iterator<Item = &'a str>) -> Traces {
+    pub fn new<'a>(files: impl Iterator<Item = &'a str>, detail: Detail) -> Traces {
         Traces {
             named: files.map(Owner::of_file).collect(),
+            follows_all: detail == Detail::Counts,
             traces: Vec::new(),
             sent: BTreeMap::new(),
             ended: 0,
@@ -147,8 +151,10 @@ impl Traces {
     /// Notes that a capture has this packet. It must see all packets.
     pub fn see(&mut self, sighting: &Sighting, horizon: u64, found: &mut Vec<Finding>) {
         self.find_ends(sighting, horizon, found);
-        let Some(owner) = self.owner(sighting) else { return };
-        let (file, time_ns) = (sighting.file, sighting.time_ns);
+        let (owner, file, time_ns) = (self.owner(sighting), sighting.file, sighting.time_ns);
+        if owner.is_none() && !self.follows_all {
+            return;
+        }
         let known = self.traces.iter().position(|trace| (trace.file, trace.owner) == (file, owner));
         if known.is_none() && self.traces.len() == TRACES_MAX {
             self.traces.retain(|trace| !trace.end.is_some_and(|end| end.is_reported));
@@ -196,7 +202,7 @@ impl Traces {
 }
 
 impl Trace {
-    fn new(file: usize, owner: Owner, time_ns: i128) -> Trace {
+    fn new(file: usize, owner: Option<Owner>, time_ns: i128) -> Trace {
         let (addresses, links, overtaken) = Default::default();
         let (last_ns, mark_ns) = (time_ns, time_ns);
         Trace { file, owner, incarnation: None, last_ns, mark_ns, end: None, addresses, links, overtaken }
@@ -205,7 +211,8 @@ impl Trace {
     fn see(&mut self, sighting: &Sighting, found: &mut Vec<Finding>) {
         let (datagram, time_ns) = (sighting.datagram, sighting.time_ns);
         let own = sighting.outline.map(|outline| outline.sender);
-        let own = own.filter(|sender| self.owner.process(Role::Acceptor) == (*sender).into());
+        let own = own
+            .filter(|sender| self.owner.map(|owner| owner.process(Role::Acceptor)) == Some((*sender).into()));
         let own = own.map(|sender| sender.incarnation);
         let has_restarted = own > self.incarnation && self.incarnation.is_some();
         // Whatever is awaited may have come while the process was down, or in what the trace omits.
@@ -229,8 +236,8 @@ impl Trace {
 
     /// Reports that the process has fallen silent, or is back. Returns false once it has outlived this trace.
     fn follow_end(&mut self, sighting: &Sighting, found: &mut Vec<Finding>) -> bool {
-        let (Some(end), owner, now_ns) = (&mut self.end, self.owner, sighting.time_ns) else { return true };
-        let (mut is_heard, mut has_restarted) = (false, false);
+        let (Some(end), Some(owner)) = (&mut self.end, self.owner) else { return false };
+        let (now_ns, mut is_heard, mut has_restarted) = (sighting.time_ns, false, false);
         if let Some(Outline { sender, sequence, .. }) = sighting.outline
             && [Role::Acceptor, Role::Proposer].iter().any(|role| owner.process(*role) == sender.into())
             && let Some(Link { heard, .. }) = link_of(&mut self.links, sender.into())
@@ -259,6 +266,9 @@ impl Trace {
         let Some(link) = link_of(&mut self.links, outline.sender.into()) else { return };
         link.heard.see(number.0, number.1);
         link.first.get_or_insert(number);
+        if self.owner.is_none() && self.addresses.contains(&destination) {
+            link.path(destination, self.last_ns);
+        }
         for path in &mut link.paths {
             while let Some(&packet) = path.packets.front() {
                 if packet.number() > number {
@@ -277,15 +287,11 @@ impl Trace {
 
     fn expect(&mut self, packet: SentPacket, destination: SocketAddr) {
         let Some(link) = link_of(&mut self.links, packet.sender.into()) else { return };
-        if !lacks(&link.heard, &packet) || Some(packet.number()) < link.first {
-            return;
-        }
-        let at = link.paths.iter().position(|path| path.destination == destination).unwrap_or_else(|| {
-            link.paths.push(Flight { destination, packets: VecDeque::new(), lagged_ns: packet.time_ns });
-            link.paths.len() - 1
-        });
-        if link.paths[at].packets.len() < AWAITED_MAX {
-            link.paths[at].packets.push_back(packet);
+        // The capture of a host also shows the addresses to which it sends, and it hears nobody else there.
+        let is_heard = self.owner.is_some() || link.paths.iter().any(|path| path.destination == destination);
+        if is_heard && lacks(&link.heard, &packet) && Some(packet.number()) >= link.first {
+            let packets = &mut link.path(destination, packet.time_ns).packets;
+            packets.extend((packets.len() < AWAITED_MAX).then_some(packet));
         }
     }
 
@@ -304,14 +310,21 @@ impl Trace {
                     && packet.time_ns.max(*lagged_ns) + FLIGHT_NS <= self.mark_ns
                 {
                     packets.pop_front();
-                    found.extend(lacks(heard, &packet).then_some(Finding::Lost(
-                        packet,
-                        self.owner,
-                        *destination,
-                    )));
+                    let loss = Finding::Lost(packet, self.owner, *destination);
+                    found.extend(lacks(heard, &packet).then_some(loss));
                 }
             }
         }
+    }
+}
+
+impl Link {
+    fn path(&mut self, destination: SocketAddr, now_ns: i128) -> &mut Flight {
+        let at = self.paths.iter().position(|path| path.destination == destination).unwrap_or_else(|| {
+            self.paths.push(Flight { destination, packets: VecDeque::new(), lagged_ns: now_ns });
+            self.paths.len() - 1
+        });
+        &mut self.paths[at]
     }
 }
 

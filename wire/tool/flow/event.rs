@@ -2,7 +2,7 @@
 
 use super::gather::PROCESSES_MAX;
 use crate::dump::SenderId;
-use crate::explain::{Contents, ElectionVerb, Event, Evidence, Instances, Step};
+use crate::explain::{Contents, ElectionVerb, Event, Evidence, Instances, Occurrence, Step};
 use crate::facts::instances;
 use crate::outline::{Outline, Part};
 use crate::sighting::Sighting;
@@ -39,21 +39,13 @@ pub struct DrawnEvent {
     pub label: Label,
     /// The instances that it names, as ranges with their last instance.
     pub instances: Vec<(u64, u64)>,
-    /// The processes whose traces show that they received it.
-    pub receipts: Vec<Receipt>,
+    /// When its first packet arrived at each process whose trace shows that.
+    pub receipts: BTreeMap<SenderId, i128>,
     /// How many of its packets each process has missed.
     pub losses: BTreeMap<SenderId, u64>,
     pub notes: Vec<Outcome>,
     /// Comments of traces: why it was refused, or what was dropped before it.
     pub remarks: Vec<String>,
-}
-
-/// The arrival of an event in the trace of a receiver.
-#[derive(Clone, Copy, Debug)]
-pub struct Receipt {
-    pub process: SenderId,
-    /// When the first packet arrived.
-    pub time_ns: i128,
 }
 
 /// What an event caused.
@@ -111,7 +103,7 @@ impl DrawnEvent {
             line: String::new(),
             label: Label::default(),
             instances: Vec::new(),
-            receipts: Vec::new(),
+            receipts: BTreeMap::new(),
             losses: BTreeMap::new(),
             notes: Vec::new(),
             remarks: Vec::new(),
@@ -148,7 +140,9 @@ impl DrawnEvent {
 
     /// Notes what the packet has caused.
     pub fn note_steps(&mut self, steps: &[Event], is_explained: bool) {
-        for Event { step, .. } in steps.iter().filter(|step| step.is_first()) {
+        for Event { step, .. } in
+            steps.iter().filter(|step| matches!(step.occurrence, Occurrence::First { .. }))
+        {
             self.note(match *step {
                 Step::Decided { evidence: Evidence::Votes { is_repeat: true, .. }, .. } if !is_explained => {
                     continue;
@@ -218,8 +212,8 @@ impl DrawnEvent {
         for range in later.instances {
             add(&mut self.instances, range);
         }
-        for receipt in later.receipts {
-            self.receive(receipt);
+        for (process, time_ns) in later.receipts {
+            self.receipts.entry(process).or_insert(time_ns);
         }
         for (process, count) in later.losses {
             *self.losses.entry(process).or_default() += count;
@@ -245,12 +239,6 @@ impl DrawnEvent {
     pub fn copied(&mut self, to: SocketAddr) {
         if to != self.destination && !self.copies.contains(&to) && self.copies.len() < PROCESSES_MAX {
             self.copies.push(to);
-        }
-    }
-
-    pub fn receive(&mut self, receipt: Receipt) {
-        if self.receipts.iter().all(|known| known.process != receipt.process) {
-            self.receipts.push(receipt);
         }
     }
 

@@ -7,6 +7,7 @@ use crate::capture::Direction;
 use crate::capture::samples::run::{ACCEPTORS, PROPOSERS, SampleRun, small};
 use crate::capture::samples::{Heard, inputs, trace};
 use crate::dump::SenderId;
+use crate::explain::tests::with_trace;
 use wire::Role;
 use wire::pcapng;
 
@@ -21,12 +22,8 @@ fn options(format: PictureFormat, title: &str) -> FlowOptions {
 }
 
 fn gathered(files: &[Vec<u8>], events_max: usize) -> Gathered {
-    gather(
-        inputs(files),
-        &FlowOptions { events_max, ..options(PictureFormat::Svg, "") },
-        &mut Heard::default(),
-    )
-    .0
+    let options = FlowOptions { events_max, ..options(PictureFormat::Svg, "") };
+    gather(inputs(files), &options, &mut Heard::default())
 }
 
 fn drawn(files: &[Vec<u8>], format: PictureFormat, title: &str) -> String {
@@ -110,7 +107,7 @@ fn nobody_hears_anything_between_his_last_word_and_his_next_start() {
 fn filters_leave_lines_and_receivers_as_they_are() {
     let filter = Filter { kinds: vec![wire::Kind::Phase2a], since_ns: Some(1_500_000), ..Filter::default() };
     let options = FlowOptions { filter, ..options(PictureFormat::Svg, "") };
-    let (all, _) = gather(inputs(&[small(3).whole()]), &options, &mut Heard::default());
+    let all = gather(inputs(&[small(3).whole()]), &options, &mut Heard::default());
     assert_eq!((all.processes.len(), all.events.len()), (6, 2), "two 2a come after that time");
     assert_eq!(ways(&all, "2a i2").len(), 4);
     assert_eq!(all.led_before.map(|process| process.to_string()).as_deref(), Some("P1"));
@@ -129,9 +126,7 @@ fn the_trace_of_a_receiver_shows_when_it_came_and_what_was_lost() {
     // one.
     let trace = run.pcap(5, usize::MAX, |at| at != lost);
     let files = [run.whole(), trace];
-    let mut named = inputs(&files);
-    named[1].name = "A2.pcap".into();
-    let (all, _) = gather(named, &options(PictureFormat::Svg, ""), &mut Heard::default());
+    let all = gather(with_trace(&files), &options(PictureFormat::Svg, ""), &mut Heard::default());
     let way = |label| ways(&all, label).into_iter().find(|(who, _)| who == "A2").map(|(_, way)| way);
     assert_eq!(way("2a i0"), Some(ArrivalEvidence::Seen(1_015_000)));
     assert_eq!(way("2a i1"), Some(ArrivalEvidence::Lost(1)));

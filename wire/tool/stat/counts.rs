@@ -1,34 +1,31 @@
 //! Counts packets by sender and kind, and finds out which of them each capture lacks.
 
 use crate::dump::SenderId;
-use crate::outline::{Outline, Part};
+use crate::explain::SentPacket;
+use crate::outline::{Outline, Part, repeats_bundled};
 use crate::sighting::Sighting;
 use crate::window::{Novelty, SequenceWindow};
-use std::collections::{BTreeMap, VecDeque};
-use std::net::SocketAddr;
-use wire::{Body, Bundle, Kind, Packet, RangeRecord};
+use std::collections::BTreeMap;
+use wire::{Body, Bundle, HEADER_LEN, Kind, Packet, RangeRecord};
 
 /// How many senders are distinguished. The packets of further ones are counted together.
 pub const SENDERS_MAX: usize = 64;
-/// How many destinations of one sender are distinguished, to find out what each capture lacks.
-const DESTINATIONS_MAX: usize = 32;
-/// How many packets to one destination may be on their way while a capture has yet to show them.
-const IN_FLIGHT_MAX: usize = 256;
 
 /// The packets of one sender and kind.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct KindCounts {
     /// Distinct packets.
     pub packets: u64,
-    /// Their bytes as sent, without the UDP and IP headers.
+    /// Their bytes, without the UDP and IP headers, and without a seal that the key has opened.
     pub bytes: u64,
     /// Further sightings of a packet in the same capture.
     pub again: u64,
     /// Packets that repeat the content of an earlier one: the same instance in the same ballot, or
     /// the same entry.
     pub repeats: u64,
-    /// Packets that the capture cut. Only their header is known, and its tag cannot be checked.
-    pub cut: u64,
+    /// Packets of which only the unchecked header is known, because the capture cut them or they are sealed.
+    pub unread: u64,
+    pub sealed: u64,
     /// The packets that belong to a learner's comparison after an election, and their bytes.
     pub compared: u64,
     pub compared_bytes: u64,
@@ -83,28 +80,9 @@ pub struct PacketCounts {
 /// The packets of one sender.
 struct SenderCounts {
     anywhere: SequenceWindow,
-    /// By file.
+    /// By file: the packets that it shows, and those that were lost on their way to it.
     places: Vec<Option<SequenceWindow>>,
-    destinations: BTreeMap<SocketAddr, DestinationCounts>,
-}
-
-/// The packets of one sender to one address.
-struct DestinationCounts {
-    /// Distinct packets in all files together.
-    sent: u64,
-    /// The sequence numbers of the latest of them.
-    latest: VecDeque<u64>,
-    /// By file.
-    seen: Vec<Coverage>,
-}
-
-/// How many packets to a destination are in one file, of those sent between the first and the last
-/// in the file.
-#[derive(Clone, Copy, Default)]
-struct Coverage {
-    seen: u64,
-    from: u64,
-    until: u64,
+    losses: BTreeMap<usize, SequenceWindow>,
 }
 
 /// The packets of a sender that a capture lacks.
@@ -116,8 +94,7 @@ pub struct Gap {
     /// They include packets that were sent elsewhere.
     pub spanned: u64,
     pub missing: u64,
-    /// Packets in any capture to an address that this capture shows packets to, and how many of
-    /// them it lacks.
+    /// The packets that the capture shows or has lost, and the lost ones alone.
     pub expected: u64,
     pub lost: u64,
 }
@@ -138,7 +115,7 @@ impl PacketCounts {
         let sender = self.senders.entry(id).or_insert_with(|| SenderCounts {
             anywhere: SequenceWindow::new(incarnation),
             places: (0..self.files).map(|_| None).collect(),
-            destinations: BTreeMap::new(),
+            losses: BTreeMap::new(),
         });
         let row = self.rows.entry((id, outline.kind)).or_default();
         let anywhere = sender.anywhere.see(incarnation, outline.sequence);
@@ -147,23 +124,22 @@ impl PacketCounts {
         let here = place.see(incarnation, outline.sequence);
         row.again += u64::from(here == Novelty::Again);
         self.old += u64::from(anywhere == Novelty::Old || here == Novelty::Old);
-        let (first, first_here) = (anywhere == Novelty::New, here == Novelty::New);
-        if let Some(destination) = sender.destination(sighting.datagram.destination, self.files) {
-            destination.cover(sighting.file, outline.sequence, first, first_here);
-        }
-        if !first {
+        if anywhere != Novelty::New {
             return None;
         }
         row.packets += 1;
-        // The packets of a bundle count in their own rows.
-        let bundled = match sighting.part {
-            Part::Packet(Packet { body: Body::Bundle(_, tail), .. }) => tail,
-            _ => &[],
-        };
-        row.bytes += u64::from(outline.header.length.get());
-        row.bytes -= Bundle::packets(bundled).map(|one| one.bytes.len() as u64).sum::<u64>();
-        row.cut += u64::from(!matches!(sighting.part, Part::Packet(_)));
+        row.bytes += own_bytes(sighting, outline) as u64;
+        row.unread += u64::from(!matches!(sighting.part, Part::Packet(_)));
+        row.sealed += u64::from(sighting.part.lacks_key());
         Some(row)
+    }
+
+    /// Counts a packet that a capture has lost. It counts once, even if it was for both roles of a node.
+    pub fn lose(&mut self, file: usize, packet: &SentPacket) {
+        if let Some(sender) = self.senders.get_mut(&packet.sender.into()) {
+            let losses = sender.losses.entry(file).or_insert_with(|| SequenceWindow::new(0));
+            losses.see(packet.sender.incarnation, packet.sequence);
+        }
     }
 
     /// The sum of a count over the rows of these kinds.
@@ -181,47 +157,28 @@ impl PacketCounts {
         let mut gaps = Vec::new();
         for (id, sender) in &self.senders {
             for (file, window) in sender.places.iter().enumerate() {
-                let Some(window) = window else { continue };
-                let covered = sender.destinations.values().map(|destination| destination.seen[file]);
-                let (expected, seen) =
-                    covered.filter(|covered| covered.seen > 0).fold((0, 0), |sum, covered| {
-                        (sum.0 + (covered.until - covered.from), sum.1 + covered.seen)
-                    });
-                let (spanned, missing) = (window.spanned(), window.missing());
-                let lost = u64::saturating_sub(expected, seen);
-                gaps.push(Gap { sender: *id, file, spanned, missing, expected, lost });
+                let (spanned, missing) = window.as_ref().map_or((0, 0), |own| (own.spanned(), own.missing()));
+                let lost = sender.losses.get(&file).map_or(0, |losses| losses.spanned() - losses.missing());
+                let expected = spanned - missing + lost;
+                if window.is_some() || lost > 0 {
+                    gaps.push(Gap { sender: *id, file, spanned, missing, expected, lost });
+                }
             }
         }
         gaps
     }
 }
 
-impl SenderCounts {
-    fn destination(&mut self, address: SocketAddr, files: usize) -> Option<&mut DestinationCounts> {
-        let has_room = self.destinations.len() < DESTINATIONS_MAX || self.destinations.contains_key(&address);
-        let new =
-            || DestinationCounts { sent: 0, latest: VecDeque::new(), seen: vec![Coverage::default(); files] };
-        has_room.then(|| self.destinations.entry(address).or_insert_with(new))
-    }
-}
-
-impl DestinationCounts {
-    fn cover(&mut self, file: usize, sequence: u64, first: bool, here: bool) {
-        if first {
-            if self.latest.len() == IN_FLIGHT_MAX {
-                self.latest.pop_front();
-            }
-            self.latest.push_back(sequence);
-            self.sent += 1;
+/// The bytes of a packet, without the bundled packets that count in their own rows.
+fn own_bytes(sighting: &Sighting, outline: &Outline) -> usize {
+    let length = usize::from(outline.header.length.get());
+    match sighting.part {
+        Part::Packet(Packet { body: Body::Bundle(_, tail), .. }) => {
+            length - Bundle::packets(tail).map(|one| one.bytes.len()).sum::<usize>()
         }
-        if here {
-            // The sender's own trace may have shown later packets already.
-            let later = self.latest.iter().rev().position(|one| *one == sequence).unwrap_or(0);
-            let (until, covered) = (self.sent - later as u64, &mut self.seen[file]);
-            let from = until.saturating_sub(1);
-            covered.from = if covered.seen == 0 { from } else { covered.from.min(from) };
-            covered.until = covered.until.max(until);
-            covered.seen += 1;
+        _ if outline.kind == Kind::Bundle && repeats_bundled(sighting.datagram) => {
+            length.min(HEADER_LEN + size_of::<Bundle>() + outline.header.trailer())
         }
+        _ => length,
     }
 }

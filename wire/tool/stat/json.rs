@@ -19,7 +19,7 @@ pub fn json(stat: &Stat) -> String {
         object.number("bytes", row.bytes);
         object.number("repeats", row.repeats);
         object.number("again", row.again);
-        object.number("cut", row.cut);
+        object.number("cut", row.unread);
         object.number("entries", row.load.entries);
         object.number("entry_bytes", row.load.entry_bytes);
         object.number("ranges", row.load.ranges);
@@ -28,7 +28,7 @@ pub fn json(stat: &Stat) -> String {
     object.number("repair_bytes", stat.counts.sum(repairs, |row| row.bytes - row.compared_bytes));
     object.number("malformed", stat.malformed);
     object.number("cut_short", stat.cut_short);
-    object.number("sealed", stat.sealed);
+    object.number("sealed", stat.counts.sum(|_| true, |row| row.sealed));
     object.number("other_processes", stat.counts.others);
     object.number("too_late_to_tell", stat.counts.old);
     object.number("foreign_frames", stat.frames.foreign);

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::capture::samples::run::{SampleRun, small};
-use crate::capture::samples::{Heard, inputs};
-use crate::explain::tests::{FIRST, Scene, adoption, lines_of};
+use crate::capture::samples::{Heard, bundle, inputs, packet, passage, trace};
+use crate::explain::tests::{FIRST, Scene, adoption, lines_of, steps_with_trace};
 use wire::Role;
 
-fn counted(files: &[Vec<u8>]) -> Stat {
+pub fn counted(files: &[Vec<u8>]) -> Stat {
     stat(inputs(files), &Filter::default(), &mut Heard::default())
 }
 
@@ -71,6 +71,10 @@ fn a_wait_for_a_leader_or_a_majority_shows_although_it_never_ends() {
 fn sealed_packets_are_named_in_place_of_a_number_of_values() {
     let text = text(&counted(&[adoption("apple\n").sealed()]));
     assert!(text.contains("8 sealed") && text.contains("--key FILE") && !text.contains("0 values"), "{text}");
+    assert!(
+        text.lines().any(|line| line.starts_with("all ") && line.matches(" -").count() == 4),
+        "none is cut: {text}"
+    );
 }
 
 #[test]
@@ -99,9 +103,11 @@ fn a_second_capture_of_the_same_changes_no_count() {
 
 #[test]
 fn what_one_capture_lacks_of_another_is_lost() {
-    let run = small(30);
+    let mut run = small(30);
+    // A loss shows only if the capture goes on for a while.
+    (1..=3).for_each(|step| run.hello(step * 2_100_000, (Role::Learner, 2)));
     // The second lacks every fifth packet, and begins late.
-    let lacking = run.pcap(1, usize::MAX, |at| at >= 20 && at % 5 > 0);
+    let lacking = run.pcap(1, usize::MAX, |at| at >= 20 && at % 5 > 0 || at > 185);
     let stat = counted(&[run.whole(), lacking]);
     let (mut lost, mut expected) = (0, 0);
     for gap in stat.counts.gaps() {
@@ -111,26 +117,41 @@ fn what_one_capture_lacks_of_another_is_lost() {
             (lost, expected) = (lost + gap.lost, expected + gap.expected);
         }
     }
-    // Of 166 packets from there on 33; what is lost before the first or after the last sighting
-    // does not show.
-    assert!((25..=33).contains(&lost) && expected <= 167, "{lost} of {expected}");
+    // Of 166 packets from there on 34; what is lost before the first sighting does not show.
+    assert!((25..=34).contains(&lost) && expected <= 166 + 3, "{lost} of {expected}");
 }
 
 #[test]
-fn a_loss_shows_although_the_sender_is_ahead_of_its_receiver() {
+fn a_packet_to_several_addresses_is_lost_at_any_of_them_although_its_sender_is_ahead() {
     let mut run = SampleRun::default();
-    for (us, instance) in [(10, 0), (11, 1), (12, 2), (500, 3), (900, 4)] {
-        run.propose(us, 1, instance, b"value\n");
+    for number in 0..30 {
+        run.propose(100_000 * number, 1, number.into(), b"value\n");
+        // The packet goes to 127.0.0.1 and to 127.0.0.2.
+        let (us, ip) = run.datagrams.pop().expect("it was sent");
+        run.datagrams.extend([1, 2].map(|host| (us, [&ip[..16], &[127, 0, 0, host], &ip[20..]].concat())));
     }
-    let stat = counted(&[run.whole(), run.pcap(50, usize::MAX, |at| at != 3)]);
-    let gaps: Vec<_> = stat.counts.gaps().iter().map(|gap| (gap.lost, gap.expected)).collect();
-    assert_eq!(gaps, [(0, 5), (1, 5)]);
+    let second = run.pcap(250_000, usize::MAX, |at| at % 2 == 1 && at != 11);
+    let stat = counted(&[run.whole(), second.clone()]);
+    assert_eq!(
+        stat.counts.gaps().iter().map(|gap| (gap.lost, gap.expected)).collect::<Vec<_>>(),
+        [(0, 30), (1, 30)]
+    );
+    assert!(steps_with_trace(&run, second).contains(&"P1 lost at A2: accept instance 5, ballot 1.P1".into()));
+}
+
+#[test]
+fn the_packets_of_a_bundle_count_once_although_it_cannot_be_read() {
+    let mut file = trace("N2", 0);
+    let mut sealed = bundle(&[&packet(0), &packet(1)]);
+    sealed[..2].copy_from_slice(&wire::MAGIC_ENCRYPTED);
+    wire::pcapng::packet(&mut file, &passage(wire::pcapng::Direction::Out), &sealed, 0, "");
+    assert_eq!(object(&counted(&[file]))["packets"][0]["bytes"], wire::HEADER_LEN + 2 + wire::TRAILER_LEN);
 }
 
 #[test]
 fn packets_cut_by_the_capture_are_counted_as_such() {
     let stat = counted(&[small(1).pcap(0, 28 + 44, |_| true)]);
-    let cut: u64 = stat.counts.rows.values().map(|row| row.cut).sum();
+    let cut: u64 = stat.counts.rows.values().map(|row| row.unread).sum();
     assert_eq!(cut, 12, "all of them");
     assert_eq!(stat.hops.chosen, 0);
     assert!(text(&stat).contains("12 cut by the capture"), "{}", text(&stat));

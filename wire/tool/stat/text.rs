@@ -1,6 +1,6 @@
 //! Prints the counts as tables.
 
-use super::counts::KindCounts;
+use super::counts::{Gap, KindCounts};
 use super::hops::{NamedDistribution, Retries};
 use super::{Leads, Stat, repairs};
 use crate::dump::SenderId;
@@ -40,8 +40,8 @@ fn head(stat: &Stat) -> String {
     };
     also(stat.malformed, "malformed: begin as a packet of ours and are none");
     also(stat.cut_short, "cut by the capture within their header: counted nowhere below");
-    also(stat.sealed, "sealed: only their headers are counted; --key FILE is missing, or names another key");
-    also(all.cut - stat.sealed, "cut by the capture: counted by their unchecked headers");
+    also(all.sealed, "sealed: counted with their seals, and without unicast losses; --key FILE opens them");
+    also(all.unread - all.sealed, "cut by the capture: counted by their unchecked headers");
     also(stat.counts.others, "sightings of packets of further processes: counted nowhere below");
     also(
         stat.counts.old,
@@ -59,7 +59,7 @@ fn packets(stat: &Stat) -> String {
     let row = |name: String, row: &KindCounts| {
         let share = format!("{:.1} %", 100.0 * row.bytes as f64 / all.bytes.max(1) as f64);
         let counts = [row.packets, row.bytes].map(number);
-        let rest = [row.repeats, row.again, row.cut]
+        let rest = [row.repeats, row.again, row.unread - row.sealed]
             .map(|count| if count == 0 { "-".into() } else { number(count) });
         [&[name][..], &counts, &[share], &rest, &[carried(row)]].concat()
     };
@@ -71,15 +71,15 @@ fn packets(stat: &Stat) -> String {
     rows.push(row("all".into(), &all));
     let note = "\
 repeats: a 2a of an instance, or a submit of an entry, that was sent before in another packet (in the same ballot)
-again:   the same packet once more in one capture; on loopback, a bridge or `-i any` that is each interface and
-         receiver that it passes, elsewhere a duplicate of the network's: a capture does not tell which
+copies:  the same packet once more in one capture; without multicast that is normal, once for each further
+         receiver; loopback, a bridge, `-i any` and a network that duplicates packets add others
 ";
-    table(&["", "packets", "bytes", "share", "repeats", "again", "cut", "carry, each"], &rows) + note
+    table(&["", "packets", "bytes", "share", "repeats", "copies", "cut", "carry, each"], &rows) + note
 }
 
 /// The mean content of the packets of a row.
 fn carried(row: &KindCounts) -> String {
-    let each = |count: u64| count as f64 / (row.packets - row.cut).max(1) as f64;
+    let each = |count: u64| count as f64 / (row.packets - row.unread).max(1) as f64;
     if row.load.entries > 0 {
         format!("{:.1} entries, {:.0} bytes", each(row.load.entries), each(row.load.entry_bytes))
     } else if row.load.ranges > 0 {
@@ -145,18 +145,18 @@ fn spreads(all: [NamedDistribution; 5], cells: impl Fn(&Histogram<u64>) -> Cells
 }
 
 fn over_time(stat: &Stat) -> String {
-    let hops = &stat.hops;
+    let (hops, sealed) = (&stat.hops, total(stat).sealed);
     let mut text = TextBuffer::default();
     let (packets, values) = (&stat.packets, &stat.values);
     let most = |counts: &[u64]| number(counts.iter().copied().max().unwrap_or_default());
     writeln!(text, "over time: a column is {}", short(packets.piece_ns()));
     writeln!(text, "packets  |{}|  at most {}", packets.line(), most(packets.counts()));
     writeln!(text, "values   |{}|  at most {}", values.line(), most(values.counts()));
-    if stat.sealed > 0 && hops.chosen == 0 {
+    if sealed > 0 && hops.chosen == 0 {
         return text.0 + "values, decisions and their times are unknown, because the packets are sealed\n";
     }
-    let (quorum, cut_votes) = (stat.quorum, stat.counts.sum(|kind| kind == Kind::Phase2b, |row| row.cut));
-    let values = match (hops.values, hops.chosen_unseen + stat.sealed + cut_votes) {
+    let (quorum, cut_votes) = (stat.quorum, stat.counts.sum(|kind| kind == Kind::Phase2b, |row| row.unread));
+    let values = match (hops.values, hops.chosen_unseen + sealed + cut_votes) {
         (count, 0) => format!("{} value{}", number(count), plural(count)),
         (0, _) => "an unknown number of values".into(),
         (count, _) => format!("at least {} value{}", number(count), plural(count)),
@@ -196,39 +196,32 @@ fn leaders(stat: &Stat) -> String {
 }
 
 fn gaps(stat: &Stat) -> String {
-    let several = stat.files.len() > 1;
-    let gaps: Vec<_> = stat.counts.gaps().into_iter().filter(|gap| gap.missing > 0).collect();
+    // One capture alone shows no loss.
+    let columns = stat.files.len().min(2);
+    let gaps: Vec<_> = stat.counts.gaps().into_iter().filter(|gap| gap.missing + gap.lost > 0).collect();
     if gaps.is_empty() {
         return "gaps: none; of no sender does a capture lack a sequence number between the first and the last seen\n".into();
     }
-    let mut rows: Vec<Cells> = Vec::new();
-    for gap in &gaps {
-        let mut cells = vec![format!("{:<7}{}", gap.sender.to_string(), stat.files[gap.file])];
-        cells.push(format!("{} of {}", number(gap.missing), number(gap.spanned)));
-        if several {
-            cells.push(format!("{} of {}", number(gap.lost), number(gap.expected)));
-        }
-        rows.push(cells);
-    }
-    let mut heads = vec!["gaps", "numbers missing"];
-    let mut note = "missing: what the capture lost, and what was not sent to where it was made (a sender counts all that it sends)\n";
-    if several {
-        heads.push("lost");
-        note = "\
-missing: what was lost on the way to the capture, and what was not sent there (a sender counts all that it sends)
-lost:    of what other captures show on its way to an address that this one hears: if it is what one receiver saw,
-         then lost to that receiver
-";
-    }
-    table(&heads, &rows) + note
+    let row = |gap: &Gap| {
+        let share = |(part, all): (u64, u64)| format!("{} of {}", number(part), number(all));
+        let name = format!("{:<7}{}", gap.sender.to_string(), stat.files[gap.file]);
+        vec![name, share((gap.missing, gap.spanned)), share((gap.lost, gap.expected))]
+    };
+    let rows: Vec<Cells> = gaps.iter().map(row).collect();
+    let heads = ["gaps", "numbers missing", "lost"];
+    let notes = [
+        "missing: what was lost on the way to the capture, and what was not sent there (a sender counts all that it sends)\n",
+        "lost:    what other captures show on its way to an address that this one hears, and this one goes on without\n",
+    ];
+    table(&heads[..=columns], &rows) + &notes[..columns].concat()
 }
 
 /// The sums of the columns. Entries and votes do not add up.
 fn total(stat: &Stat) -> KindCounts {
     let sum = |count: fn(&KindCounts) -> u64| stat.counts.sum(|_| true, count);
-    let (packets, bytes, cut) = (sum(|row| row.packets), sum(|row| row.bytes), sum(|row| row.cut));
-    let (repeats, again) = (sum(|row| row.repeats), sum(|row| row.again));
-    KindCounts { packets, bytes, again, repeats, cut, ..KindCounts::default() }
+    let (packets, bytes, unread) = (sum(|row| row.packets), sum(|row| row.bytes), sum(|row| row.unread));
+    let (repeats, again, sealed) = (sum(|row| row.repeats), sum(|row| row.again), sum(|row| row.sealed));
+    KindCounts { packets, bytes, again, repeats, unread, sealed, ..KindCounts::default() }
 }
 
 /// A table whose first column is aligned left and all others right. Empty if there are no rows.

@@ -103,6 +103,22 @@ fn of_two_batches_proposed_for_an_instance_the_decided_one_is_timed() {
 }
 
 #[test]
+fn an_empty_first_entry_has_its_submit_and_the_wait_for_a_leader() {
+    let (mut scene, question, empty) = (Scene::default(), lines_of(""), (wire::LISTED, Vec::new()));
+    scene
+        .submit(0, &question)
+        .after(4_999_900)
+        .submit(0, &question)
+        .submit(0, &empty)
+        .propose(FIRST, 0, &empty);
+    assert_tells(
+        &scene,
+        Subject::Instance(0),
+        &["5.000000 s  C1 asked for a leader", "0.000100 s  submit → 2a"],
+    );
+}
+
+#[test]
 fn a_learners_comparison_is_no_repair() {
     for (have_until, is_repair) in [(1, true), (2, false)] {
         let mut scene = Scene::default();
@@ -118,6 +134,8 @@ fn of_cut_packets_the_beginning_is_told() {
     scene.submit(1, &long).propose(FIRST, 1, &long).vote(1, FIRST, 1..2).vote(2, FIRST, 1..2);
     let story = |subject| story_of(scene.run.pcap(0, 200, |_| true), subject);
     assert!(story(Subject::Instance(1)).contains("0.000200 s  2a → decision"));
-    assert!(story(Subject::Value { client: 1, number: 1 }).contains("submit    [cut from the capture]"));
+    let value = story(Subject::Value { client: 1, number: 1 });
+    assert!(value.contains("submit    [cut from the capture]") && !value.contains("shows no 2a"), "{value}");
+    assert!(story(Subject::Instance(1)).contains("has cut the batch that would identify the submit"));
     assert!(story(Subject::Value { client: 1, number: 9 }).starts_with("nothing about entry 9"));
 }

@@ -1,7 +1,7 @@
 //! The end of a story: how long each step took.
 
 use super::{StoryScope, Subject};
-use crate::explain::{Event, Interpreter, Step};
+use crate::explain::{Event, Interpreter, Occurrence, Step};
 use crate::facts::EntryId;
 use crate::text::{RelativeTime, TextBuffer};
 use std::collections::BTreeMap;
@@ -13,6 +13,8 @@ use wire::Ballot;
 pub struct StepTimes {
     /// Whether any step was about the subject itself, unlike an election.
     pub is_about_subject: bool,
+    /// By the first entry of a session: how long its client had asked for a leader.
+    waits: BTreeMap<EntryId, i128>,
     submitted: BTreeMap<EntryId, i128>,
     proposals: BTreeMap<(u64, Ballot), Proposal>,
     acknowledged: BTreeMap<EntryId, i128>,
@@ -34,6 +36,15 @@ impl StepTimes {
         let (time_ns, sender) = (event.time_ns, event.sender.map_or(0, |sender| sender.id));
         self.is_about_subject |= event.step.range().is_some() || matches!(event.step, Step::Statement { .. });
         match event.step {
+            Step::Question { session } => {
+                let entry = (sender, session, 0);
+                if let Occurrence::Retry { lasted_ns, .. } = event.occurrence
+                    && scope.entries.contains(&entry)
+                    && !self.submitted.contains_key(&entry)
+                {
+                    self.waits.insert(entry, lasted_ns);
+                }
+            }
             Step::Submit { session, entries, .. } => {
                 self.submitted.entry((sender, session, entries.first)).or_insert(time_ns);
             }
@@ -98,26 +109,31 @@ impl StepTimes {
         let steps =
             [(names[0], submitted), (names[1], proposed), (names[2], quorum), (names[3], acknowledged)];
         writeln!(to, "Where the time went:");
-        for pair in steps.windows(2) {
-            step(to, pair[0], pair[1]);
+        for ((client, ..), wait_ns) in &self.waits {
+            writeln!(to, "{:12} s  C{client} asked for a leader before it submitted", RelativeTime(*wait_ns));
         }
-        step(to, steps[0], steps[3]);
+        // Only a batch shows which entries an instance has.
+        let matched =
+            if let Subject::Instance(_) = subject { [names[0], names[3]] } else { [names[1], names[2]] };
+        let mut step = |(from, since): (&str, Option<i128>), (until, at): (&str, Option<i128>)| {
+            let lacking = if since.is_none() { from } else { until };
+            let lack = match scope.is_cut && matched.contains(&lacking) {
+                true => "has cut the batch that would identify the",
+                false => "shows no",
+            };
+            match since.zip(at) {
+                Some((since, at)) => writeln!(to, "{:12} s  {from} → {until}", RelativeTime(at - since)),
+                None => writeln!(to, "{:>12}    {from} → {until}: the capture {lack} {lacking}", "?"),
+            }
+        };
+        steps.windows(2).for_each(|pair| step(pair[0], pair[1]));
+        step(steps[0], steps[3]);
         for (learner, at) in &self.delivered {
-            step(to, steps[2], (&format!("delivered, says L{learner} when it reports"), Some(*at)));
+            step(steps[2], (&format!("L{learner} reports delivery (an upper bound)"), Some(*at)));
         }
         if let Some(repair) = self.first_repair {
-            step(to, steps[2], ("first repair", Some(repair)));
+            step(steps[2], ("first repair", Some(repair)));
         }
-    }
-}
-
-fn step(to: &mut TextBuffer, (from, since): (&str, Option<i128>), (until, at): (&str, Option<i128>)) {
-    match (since, at) {
-        (Some(since), Some(at)) => {
-            writeln!(to, "{:12} s  {from} → {until}", RelativeTime(at - since))
-        }
-        (None, _) => writeln!(to, "{:>12}    {from} → {until}: the capture shows no {from}", "?"),
-        (_, None) => writeln!(to, "{:>12}    {from} → {until}: the capture shows no {until}", "?"),
     }
 }
 

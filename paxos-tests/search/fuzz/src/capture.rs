@@ -159,7 +159,7 @@ fn checked(bytes: &[u8]) {
     for order in [Order::Guess, Order::AsHappened, Order::Unknown] {
         let inputs = || vec![input(bytes), input(bytes)];
         let mut report = check(inputs(), order, &mut Heard(Vec::new()));
-        look_up(&mut report, 0, Capture::new(bytes));
+        look_up(&mut report, 0, &mut Capture::new(bytes));
         let files = ["a \"name\"".to_string()];
         assert!(report.json(&files).lines().all(balanced), "{}", report.json(&files));
         assert!(report.text(&files).lines().count() >= Rule::ALL.len());

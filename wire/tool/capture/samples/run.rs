@@ -1,8 +1,7 @@
 //! A run of a small cluster made by hand: a client, a proposer, three acceptors, a learner, all on
 //! one host.
 
-use super::{ByteOrder, LinkType, PcapFile, encoded};
-use etherparse::PacketBuilder;
+use super::{ByteOrder, LinkType, PcapFile, encoded, udp_between};
 use std::collections::BTreeMap;
 use wire::{
     Ack, AckRecord, Ballot, EntryHeader, FixedBody, Hello, Phase2a, Phase2b, ProcessId, Range, RangeRecord,
@@ -39,11 +38,7 @@ impl SampleRun {
         let sequence = *self.sequences.entry((role, id)).and_modify(|last| *last += 1).or_default();
         let sender = ProcessId { role, id, incarnation: 7 + self.starts };
         let packet = encoded(sender, Stamp { sequence, log: 9, flags }, body, tail);
-        let port = 40_000 + 100 * role as u16 + id;
-        let builder = PacketBuilder::ipv4([127, 0, 0, 1], [239, 0, 0, 1], 1).udp(port, group);
-        let mut ip = Vec::new();
-        builder.write(&mut ip, &packet).expect("a vector takes it");
-        self.datagrams.push((us, ip));
+        self.datagrams.push((us, udp_between(40_000 + 100 * role as u16 + id, group, &packet)));
     }
 
     pub fn hello(&mut self, us: u32, (role, id): (Role, u16)) {

@@ -5,8 +5,8 @@ use crate::dump::walk::{number, value};
 use wire::layout::{Declared, Form, Parts, Struct, Tail, TailContent};
 use wire::status::state;
 use wire::{
-    AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, FoundingMember, Heard, Listener, Packet,
-    Phase2a, Piece, ProcessStatus, Purpose, Repair, Role, StateDigest, Submit,
+    AckRecord, BEYOND_BITS, Ballot, BallotField, Batch, Body, Heard, Listener, Packet, Phase2a, Piece,
+    ProcessStatus, Purpose, Repair, Role, StateDigest, Submit,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromBytes, IntoBytes};
@@ -67,12 +67,6 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             fields(object, declared, bytes, &["address", "port"]);
             object.quoted("to", body.to());
             tail(object, &tails[0], ranges.as_bytes());
-        }
-        Body::NewLog(_, members) => {
-            fields(object, declared, bytes, &[]);
-            object.objects("members", members, |object, one| {
-                fields(object, &FoundingMember::LAYOUT, one.as_bytes(), &[]);
-            });
         }
         Body::ProcessStatus(body) => status(object, body),
         Body::Probe(body, filling) => {

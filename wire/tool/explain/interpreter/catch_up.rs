@@ -7,17 +7,11 @@ use wire::{Ballot, Batch, Checkpoint, Fetch, Kind, Range, RangeRecord, Role, fla
 
 impl Interpreter<'_> {
     pub(super) fn catch_up(&mut self, message: &Message, ranges: &[RangeRecord]) {
-        let receiver = Receiver::Group(Role::Proposer);
-        match self.is_comparison() {
-            true => self.request(
-                message,
-                receiver,
-                ranges,
-                "compare",
-                ", which it has, because the ballot has changed",
-            ),
-            false => self.request(message, receiver, ranges, "catch-up", ""),
-        }
+        let (verb, remark) = match self.is_comparison() {
+            true => ("compare", ", which it has, because the ballot has changed"),
+            false => ("catch-up", ""),
+        };
+        self.request(message, Receiver::Group(Role::Proposer), ranges, verb, remark)
     }
 
     pub(super) fn fetch(&mut self, message: &Message, body: &Fetch, ranges: &[RangeRecord]) {

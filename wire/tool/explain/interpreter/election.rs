@@ -11,6 +11,8 @@ use wire::{Ballot, Kind, Nack, Phase1a, Phase1b, Phase2b, Range, Role, Run, flag
 
 /// How many runs of a promise are named.
 const RUNS_SHOWN: usize = 2;
+/// A proposer takes up an offer of the lead at once, so an older one does not explain an election, ns.
+const OFFER_NS: i128 = 1_000_000_000;
 
 impl Interpreter<'_> {
     pub(super) fn prepare(&mut self, message: &Message, body: &Phase1a) {
@@ -26,6 +28,8 @@ impl Interpreter<'_> {
             let is_rival = !led.is_zero() && led < ballot && led.proposer() != ballot.proposer();
             if is_further {
                 write!(text, "; the same election goes on");
+            } else if is_rival && leader.offered_ns.is_some_and(|at_ns| sending.time_ns < at_ns + OFFER_NS) {
+                write!(text, "; P{} has offered to hand over", led.proposer());
             } else if is_rival && !leader.has_resigned {
                 write!(text, "; P{} was last heard {silence} ago", led.proposer());
             }
@@ -78,7 +82,7 @@ impl Interpreter<'_> {
             return;
         }
         let Sending { time_ns, sequence, .. } = message.sending;
-        self.log.leader = Leadership { ballot, sequence, heard_ns: time_ns, has_resigned: false };
+        self.log.leader = Leadership { ballot, sequence, heard_ns: time_ns, ..Leadership::default() };
         let mut text = TextBuffer(format!("ballot {ballot}"));
         if !former.is_zero() && former.proposer() != ballot.proposer() {
             write!(text, ", in place of P{}", former.proposer());

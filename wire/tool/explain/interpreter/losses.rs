@@ -5,7 +5,7 @@ use crate::addresses::Audience;
 use crate::capture::Direction;
 use crate::dump::SenderId;
 use crate::explain::Detail;
-use crate::explain::event::Event;
+use crate::explain::event::{Event, Receiver};
 use crate::explain::step::{SentPacket, Step};
 use crate::explain::traces::{Finding, Owner};
 use crate::facts::instances;
@@ -29,8 +29,9 @@ impl Interpreter<'_> {
         }
         let mut found = Vec::new();
         self.traces.see(sighting, self.log.horizon, &mut found);
-        // Without the key, the packets in a bundle would seem to be missing.
-        if let Some(outline) = sighting.outline.filter(|_| !sighting.part.lacks_key())
+        // Without the key, the packets in a bundle would seem to be missing. Only unicast has bundles.
+        if let Some(outline) = sighting.outline
+            && (!sighting.part.lacks_key() || sighting.datagram.destination.ip().is_multicast())
             && (sighting.wanted
                 || self.events.iter().any(|event| !event.is_hidden && event.receiver.is_some()))
             && let Some(packet) = self.describe(sighting, &outline)
@@ -40,11 +41,14 @@ impl Interpreter<'_> {
         for finding in found {
             match finding {
                 Finding::Lost(packet, owner, destination) => {
-                    let at = [(self.receiver_in(owner, packet.kind, destination), 1)].into();
-                    let receiver =
-                        self.receiver(destination, packet.kind.info().group.unwrap_or(Role::Learner));
+                    let process = owner.map(|owner| self.receiver_in(owner, packet.kind, destination));
+                    let at = process.map(|process| (process, 1)).into_iter().collect();
+                    // The unicast copies of a packet share a line, so its heading names no single receiver.
+                    let group = Receiver::Group(packet.kind.info().group.unwrap_or(Role::Learner));
                     let event = Event::new(packet.time_ns, None, Step::Lost { packet, at });
-                    self.report(event.sent(packet.sender.into(), Some(receiver)));
+                    self.report(
+                        event.sent(packet.sender.into(), destination.ip().is_multicast().then_some(group)),
+                    );
                 }
                 Finding::Presence(event, horizon) => self.report_presence(event, horizon),
             }
@@ -81,7 +85,7 @@ impl Interpreter<'_> {
         let named = || instances(packet?).filter(|range| self.filter.wants_any(*range)).last();
         let is_decided = outline.header.flags & flags::DECIDED != 0;
         let (verb, range, ballot) = match (outline.front, packet.map(|packet| packet.body)) {
-            _ if self.detail == Detail::Packets => (outline.kind.name(), None, None),
+            _ if self.detail <= Detail::Packets => (outline.kind.name(), None, None),
             (Front::Submit { number, .. }, _) => ("submit", Some(only(number)), None),
             (Front::Phase2a { instance, ballot, .. }, _) => ("accept", Some(only(instance)), Some(ballot)),
             (Front::Repair { instance, .. }, _) if self.is_comparison() => {
