@@ -20,6 +20,8 @@ const BRIEF_MAX: usize = 44;
 /// How many ranges of instances, notes and remarks an event keeps.
 const APART_MAX: usize = 16;
 
+type InstanceRanges = heapless::Vec<(u64, u64), APART_MAX>;
+
 /// A packet, or several of one sender, kind and destination.
 #[derive(Clone, Debug)]
 pub struct DrawnEvent {
@@ -38,7 +40,7 @@ pub struct DrawnEvent {
     pub line: String,
     pub label: Label,
     /// The instances that it names, as ranges with their last instance.
-    pub instances: Vec<(u64, u64)>,
+    pub instances: InstanceRanges,
     /// When its first packet arrived at each process whose trace shows that.
     pub receipts: BTreeMap<SenderId, i128>,
     /// How many of its packets each process has missed.
@@ -102,7 +104,7 @@ impl DrawnEvent {
             sequences: outline.sequence..=outline.sequence,
             line: String::new(),
             label: Label::default(),
-            instances: Vec::new(),
+            instances: heapless::Vec::new(),
             receipts: BTreeMap::new(),
             losses: BTreeMap::new(),
             notes: Vec::new(),
@@ -192,7 +194,7 @@ impl DrawnEvent {
     }
 
     /// Merges a later event of the same sender, kind and destination into this one.
-    pub fn absorb(&mut self, later: DrawnEvent) {
+    pub fn absorb(&mut self, later: &DrawnEvent) {
         self.first_ns = self.first_ns.min(later.first_ns);
         self.last_ns = self.last_ns.max(later.last_ns);
         self.count += later.count;
@@ -209,23 +211,23 @@ impl DrawnEvent {
             (None, theirs) => theirs,
             _ => None,
         };
-        for range in later.instances {
+        for &range in &later.instances {
             add(&mut self.instances, range);
         }
-        for (process, time_ns) in later.receipts {
+        for (&process, &time_ns) in &later.receipts {
             self.receipts.entry(process).or_insert(time_ns);
         }
-        for (process, count) in later.losses {
+        for (&process, count) in &later.losses {
             *self.losses.entry(process).or_default() += count;
         }
-        for copy in later.copies {
+        for &copy in &later.copies {
             self.copied(copy);
         }
-        for note in later.notes {
-            self.note(note);
+        for note in &later.notes {
+            self.note(note.clone());
         }
-        for remark in later.remarks {
-            self.remark(remark);
+        for remark in &later.remarks {
+            self.remark(remark.clone());
         }
     }
 
@@ -292,7 +294,7 @@ fn span(ranges: &[(u64, u64)]) -> Option<(u64, u64)> {
 }
 
 /// Adds a range. If there are too many, one range that covers all replaces them.
-fn add(ranges: &mut Vec<(u64, u64)>, range: (u64, u64)) {
+fn add(ranges: &mut InstanceRanges, range: (u64, u64)) {
     if let Some(last) = ranges.last_mut()
         && range.0 >= last.0
         && range.0 <= last.1.saturating_add(1)
@@ -300,9 +302,8 @@ fn add(ranges: &mut Vec<(u64, u64)>, range: (u64, u64)) {
         last.1 = last.1.max(range.1);
         return;
     }
-    ranges.push(range);
-    if ranges.len() > APART_MAX {
-        *ranges = span(ranges).into_iter().collect();
+    if ranges.push(range).is_err() {
+        *ranges = span(ranges).and_then(|all| span(&[all, range])).into_iter().collect();
     }
 }
 
