@@ -59,6 +59,17 @@ fn a_replica_that_yields_does_not_answer_after_its_restart() {
 }
 
 #[test]
+fn a_replica_that_restarts_with_an_early_clock_waits_for_its_comparison() {
+    check(0, |seed| {
+        let restarts = "clocks are set back; restart acceptor 2; restart acceptor 1; restart acceptor 3";
+        format!(
+            "{}; end replica 2; pass 4s; revive replica 2; replica 2 gets 10 calls; pass 4s; {ANSWER}",
+            dispute(seed, &[0, 1]).replacen(THREE, &format!("{THREE}; {restarts}"), 1)
+        )
+    });
+}
+
+#[test]
 fn a_replica_that_yields_does_not_answer_after_a_partition() {
     check(0, |seed| {
         format!(
