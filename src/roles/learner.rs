@@ -115,7 +115,7 @@ pub fn run(args: &LearnerArgs) -> Result<ExitCode, CommandError> {
     let from = position.or(args.after.map(Position::next)).or(args.from.unwrap_or(Some(Position::START)));
     let mut finish = Finish {
         idle: args.until_idle.map(clock::nanos),
-        // With `--from oldest` the learner first waits half a second for the acceptors to say what they keep.
+        // With `--from oldest` the learner may wait half a second for the acceptors to say what they keep.
         timeout: clock::nanos(conf.suspect).max(TIMEOUT_MIN) + if from.is_none() { 1000 * MS } else { 0 },
         last: None,
         asked: None,
