@@ -88,7 +88,7 @@ fn a_service_that_is_down_does_not_stop_the_full_backups_of_another() {
         .replace("3 replicas;", "2 proposers; there are two services; 2 replicas;")
         .replace("nodes 1 2 3; ", "");
     let world = run_seed(
-        2,
+        3,
         &format!(
             "{service}; the archiver keeps 2 seconds; the archiver catches up; crash replica 2; \
          client 12 submits 100 values of 200 bytes at 5/s; pass 20s; the archiver catches up"
