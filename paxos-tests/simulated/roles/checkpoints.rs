@@ -18,6 +18,40 @@ fn whoever_starts_late_begins_with_a_checkpoint() {
     assert!(world.frontier() >= 2000 && world.sent(wire::Kind::Repair) < 500);
 }
 
+/// The first log has no checkpoint, the second one has several, and the third one is trimmed. As in a real
+/// cluster, the leader holds less than lies between two checkpoints.
+#[test]
+fn a_learner_soon_finds_the_oldest_instance_of_any_log() {
+    for (values, keep) in [(20, 20), (300, 100_000), (300, 20)] {
+        for layout in ["3 acceptors", "5 acceptors", "there is no multicast; 3 acceptors"] {
+            sweep(3, |_| {
+                format!(
+                    "checkpoints every 64 instances; leaders propose 8 instances ahead; acceptors keep {keep} KiB; \
+                     {layout}; 1 proposer; client 1 submits {values} values of 700 bytes at 1000/s; \
+                     expect clients done within 9s; pass 1s; start learner 1; expect all delivered within 150ms"
+                )
+            });
+        }
+    }
+}
+
+/// A late learner fetches all that the acceptors keep: 100 KiB are 140 values, and two intervals add at most 128.
+/// A later leader has them keep four times `keep` at first, for the learners of its predecessor.
+#[test]
+fn only_a_leader_with_a_predecessor_holds_trimming_back_while_it_is_new() {
+    let kept_after = |prelude: &str| {
+        let before = format!(
+            "checkpoints every 64 instances; acceptors keep 100 KiB; 3 acceptors; 1 proposer; {prelude} \
+             client 1 submits 1000 values of 700 bytes at 1000/s; expect clients done within 20s; pass 100ms"
+        );
+        let repairs = |script: &str| run(script).sent(wire::Kind::Repair);
+        repairs(&format!("{before}; start learner 1; expect all delivered within 5s")) - repairs(&before)
+    };
+    let handover = "client 2 submits 1 value; expect clients done within 9s; restart proposer 1;";
+    let (first, later) = (kept_after(""), kept_after(handover));
+    assert!(first < 400 && later > 560, "{first} and {later} repairs");
+}
+
 /// Leaders die at other moments in each run, so some checkpoints come late, twice, or never. Some runs trim the log.
 #[test]
 fn a_learner_resumes_in_a_long_log_without_reading_what_came_before() {

@@ -8,14 +8,17 @@ const LONG: usize = LAYOUT.span_room().unwrap() - wire::ENTRY_OVERHEAD;
 impl Bench {
     /// One with a decided entry, and so many undecided ones, whose leader welcomes long ones.
     fn loaded(entries: usize) -> Bench {
-        let mut bench = Bench::led();
-        bench.offers(1, 10);
-        bench.submits();
-        bench.ack(ballot(1, 1), 1, 1, PLENTY);
-        bench.role.allow_long_entries(Some(bench.role.leader.log_id()));
-        bench.offers(entries, ROOM);
-        bench.submits();
-        bench
+        Bench::led().with_load(entries)
+    }
+
+    fn with_load(mut self, entries: usize) -> Bench {
+        self.offers(1, 10);
+        self.submits();
+        self.ack(ballot(1, 1), 1, 1, PLENTY);
+        self.role.allow_long_entries(Some(self.role.leader.log_id()));
+        self.offers(entries, ROOM);
+        self.submits();
+        self
     }
 
     /// How long the next full entry is.
@@ -35,6 +38,17 @@ fn entries_are_long_only_under_load_and_while_the_leader_of_their_log_welcomes_t
         bench.role.allow_long_entries(log_id);
         bench.submits();
         assert_eq!(bench.next_length(), ROOM);
+    }
+}
+
+#[test]
+fn long_entries_take_only_as_many_fragments_as_an_interval_needs_to_reach_keep() {
+    let fragment = LAYOUT.room_behind(size_of::<wire::Phase2aFragment>());
+    for (mebibytes, fragments) in [(16, 2), (64, 3), (100, 5), (1024, 6)] {
+        let mut bench = Bench::led();
+        bench.role.setup.sizes.keep = mebibytes << 20;
+        let length = bench.with_load(LONG_ENTRY_BACKLOG).next_length();
+        assert_eq!(length + wire::ENTRY_OVERHEAD, fragments * fragment, "keep {mebibytes}MiB");
     }
 }
 
