@@ -1,6 +1,6 @@
 //! Learners that miss something, or come late.
 
-use crate::run;
+use crate::{run, sweep};
 
 #[test]
 fn the_tail_comes_to_a_learner_that_was_deaf_without_new_traffic() {
@@ -77,4 +77,17 @@ fn learners_hear_no_proposer() {
         "3 acceptors; 2 proposers; 2 learners; client 1 submits 300 values at 1000/s; wait 200ms; learner 1 hears no proposers; \
          wait 500ms; learner 1 hears again; expect all delivered within 10s",
     );
+}
+
+/// The servers drop its first greeting, and the next regular one would come after 100 ms.
+#[test]
+fn a_new_learner_hears_where_an_idle_log_ends_right_after_its_handshake() {
+    for network in ["", "there is no multicast; ", "there is no multicast; packets are sealed; "] {
+        sweep(5, |_| {
+            format!(
+                "{network}3 acceptors; 2 proposers; client 1 submits 3 values; expect clients done within 20s; \
+                 pass 3s; start learner 1; expect all delivered within 20ms"
+            )
+        });
+    }
 }
