@@ -1,7 +1,7 @@
 //! What a learner tells the servers about itself: its traits, and how far it has read.
 
 use super::super::{Nanos, Outbox};
-use super::{HEARTBEAT, Learner};
+use super::{Learner, LearnerTimer};
 use wire::{Admission, flags, traits};
 
 impl Learner {
@@ -58,7 +58,7 @@ impl Learner {
         let next = self.attendance.tick(now, self.question(), &mut self.identity, out);
         self.lacks_list = false;
         self.reader.asked();
-        out.arm(HEARTBEAT, next);
+        out.arm(LearnerTimer::Heartbeat, next);
     }
 
     /// Tells the leader how far it has read, and which instances it needs no more.

@@ -2,12 +2,11 @@
 
 use super::super::outbox::{Outbox, To};
 use super::super::safety::epochs::{Listing, epoch_of};
-use super::{Learner, Nanos};
+use super::{Learner, LearnerTimer, Nanos};
 use crate::limits::MS;
 use crate::protocol::members::{ClusterView, MemberCommand};
 use wire::{Body, MemberList, Packet, Request, Role};
 
-const TIMER: usize = 6;
 /// How often a command repeats its request, and a learner asks for a list that it has missed.
 const REPEAT: Nanos = 25 * MS;
 
@@ -78,6 +77,6 @@ impl Learner {
                 &[&batch],
             );
         }
-        out.arm(TIMER, *next_at);
+        out.arm(LearnerTimer::Members, *next_at);
     }
 }

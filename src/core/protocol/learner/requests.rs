@@ -1,5 +1,6 @@
 //! When a learner asks for control entries: the saved position of its replica, or a tool's command.
 
+use super::LearnerTimer;
 use crate::limits::MS;
 use crate::protocol::safety::epochs::Listing;
 use crate::protocol::safety::learned_log::LearnedLog;
@@ -71,16 +72,9 @@ impl Requests {
         (log.sessions().is_changed_by(report) && !has_left()).then_some(report)
     }
 
-    /// Sends the request that is due, and arms `timer` for the next one. `needs_live_level`: a replica has
+    /// Sends the request that is due, and arms a timer for the next one. `needs_live_level`: a replica has
     /// read the log to its end, and submits nothing below that level.
-    pub(super) fn turn(
-        &mut self,
-        now: Nanos,
-        timer: usize,
-        log: &LearnedLog,
-        needs_live_level: bool,
-        out: &mut Outbox,
-    ) {
+    pub(super) fn turn(&mut self, now: Nanos, log: &LearnedLog, needs_live_level: bool, out: &mut Outbox) {
         self.command.take_if(|command| !log.sessions().is_changed_by(*command));
         // A replica that cannot continue in this log must not hold it back.
         let report = self.unrecorded(log).filter(|_| log.has_arrived() && *log.phase() == LogPhase::Open);
@@ -95,6 +89,6 @@ impl Requests {
             let request = Request { applied_until: log.delivered_until().into() };
             out.send(To::Group(Role::Proposer), &request, &[&control.to_batch()]);
         }
-        out.arm(timer, self.next_at);
+        out.arm(LearnerTimer::Request, self.next_at);
     }
 }

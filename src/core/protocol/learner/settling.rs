@@ -6,7 +6,7 @@
 
 use super::super::safety::ranges::records;
 use super::super::{Nanos, Outbox, To};
-use super::{Learner, SETTLE};
+use super::{Learner, LearnerTimer};
 use crate::limits::MS;
 use wire::{CatchUp, Range, Role};
 use zerocopy::IntoBytes;
@@ -38,6 +38,6 @@ impl Learner {
         let first = records(&[Range::new(0, 1)]);
         out.send(To::Group(Role::Proposer), &CatchUp { have_until: 0.into() }, &[first.as_bytes()]);
         self.settling = Settling { requests: requests + 1, next_at: now + (requests + 1) * PAUSE_STEP };
-        out.arm(SETTLE, self.settling.next_at);
+        out.arm(LearnerTimer::Settle, self.settling.next_at);
     }
 }
