@@ -11,8 +11,8 @@ const NODES: &str = "there is no multicast; nodes 1 2 3; 3 durable acceptors; 3 
 const CALLERS: usize = 256;
 
 /// The costs of these rounds at the leader, after as many others.
-fn costs(setting: &str, bytes: usize, rounds: usize) -> RoundCosts {
-    let mut world = run(&format!("segments of 4096 KiB; {setting}{NODES}"));
+fn costs(cluster: &str, bytes: usize, rounds: usize) -> RoundCosts {
+    let mut world = run(&format!("segments of 4096 KiB; {cluster}"));
     let load = CallLoop { replica: 1, callers: CALLERS, bytes, rounds };
     let [_, costs] = [(); 2].map(|()| world.loop_calls(load).unwrap_or_else(|failure| panic!("{failure}")));
     assert_eq!((costs.writes.len(), costs.held_tails), (3, 0));
@@ -21,7 +21,7 @@ fn costs(setting: &str, bytes: usize, rounds: usize) -> RoundCosts {
 
 #[test]
 fn a_round_of_short_calls_takes_one_sync() {
-    for writes in costs("", 64, 20).writes.values() {
+    for writes in costs(NODES, 64, 20).writes.values() {
         assert_eq!(writes.len(), 20, "{writes:?}");
     }
 }
@@ -29,7 +29,8 @@ fn a_round_of_short_calls_takes_one_sync() {
 #[test]
 fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
     // Flow control cuts a half in two unless the hosts grant the receive buffers that a node asks for.
-    for writes in costs("acceptors have 4096 KiB; learners have 4096 KiB; ", 1024, 6).writes.values() {
+    let cluster = format!("acceptors have 4096 KiB; learners have 4096 KiB; {NODES}");
+    for writes in costs(&cluster, 1024, 6).writes.values() {
         // The callers need one round to form halves, which may leave a remainder for the last write.
         assert!(writes.len() <= 13, "{writes:?}");
         assert!(writes[2..12].iter().all(|bytes| (128 << 10..140 << 10).contains(bytes)), "{writes:?}");
@@ -38,8 +39,13 @@ fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
 
 #[test]
 fn reused_segments_take_each_byte_once() {
-    let setting = "checkpoints every 256 instances; acceptors keep 4096 KiB; ";
-    for writes in costs(setting, 1024, 100).writes.values() {
+    // A log needs a new segment whenever it grows longer than ever before, which depends on when replicas save.
+    // The learner that crashes holds it at four times `keep`, so it stops growing during the first rounds.
+    let cluster = format!(
+        "checkpoints every 256 instances; acceptors keep 4096 KiB; {NODES}; \
+         start learner 9; pass 1s; crash learner 9; pass 1s"
+    );
+    for writes in costs(&cluster, 1024, 100).writes.values() {
         let ratio = writes.iter().sum::<u64>() as f64 / (100 * CALLERS * 1024) as f64;
         assert!((1.0..=1.1).contains(&ratio), "{ratio}: {writes:?}");
     }
