@@ -234,7 +234,10 @@ impl World {
                     hold!(false, Acknowledged, "the client of replica {} ends: {stop:?}", who.id)
                 }
                 Program::Operator => {} // it starts again
-                Program::Consumer => self.service.consumer_stop = Some(stop),
+                Program::Consumer => {
+                    (self.service.consumer_stop, self.service.trimmed_at_stop) =
+                        (Some(stop), self.count_trimmed());
+                }
                 Program::Backup => self.copier_stopped(who.id, stop)?,
             }
             self.ended.push(Ended { who, stop });

@@ -38,6 +38,8 @@ pub(crate) struct Service {
     /// What the consumer has stored, and why it has ended.
     pub consumer: State,
     pub consumer_stop: Option<Stop>,
+    /// How many commands were trimmed when it ended. A restore forgets that.
+    pub trimmed_at_stop: usize,
     /// The latest cluster that has trimmed, and the most that one of its acceptors has.
     pub trimmed: (u32, u64),
 }
@@ -54,6 +56,7 @@ impl Default for Service {
             disks: BTreeMap::new(),
             consumer: State::default(),
             consumer_stop: None,
+            trimmed_at_stop: 0,
             trimmed: (0, 0),
         }
     }
@@ -208,15 +211,20 @@ impl World {
             .all(|ids| self.running().any(|(_, process)| has_saved(process, ids) == Some(true)))
     }
 
+    /// How many commands the acceptors no longer have.
+    pub(super) fn count_trimmed(&self) -> usize {
+        let (cluster, kept_from) = (self.cluster, 0).max(self.service.trimmed);
+        self.service.model.count_before(cluster, kept_from)
+    }
+
     /// Starts the consumer behind its last value. If the log has refused that, it skips to the end.
     pub(super) fn start_consumer(&mut self, start: usize, process: &mut Process) {
-        let Service { model, consumer, trimmed, .. } = &self.service;
+        let Service { model, consumer, trimmed_at_stop, .. } = &self.service;
         if let Some(stop) = self.service.consumer_stop {
-            let (cluster, kept_from) = (self.cluster, 0).max(*trimmed);
-            let gone = model.count_before(cluster, kept_from);
+            let gone = self.count_trimmed();
             let is_true = match stop {
                 // It has stopped before a restore, which has forgotten what was trimmed then.
-                Stop::Trimmed { .. } if model.is_lost(consumer) => true,
+                Stop::Trimmed { .. } if model.is_lost(consumer) || consumer.count < *trimmed_at_stop => true,
                 Stop::Trimmed { .. } | Stop::Missed { .. } => consumer.count < gone || gone == model.len(),
                 Stop::Misplaced { .. } => model.is_lost(consumer),
                 _ => false,
@@ -341,7 +349,11 @@ impl World {
     fn are_replicas_at_rest(&self) -> bool {
         self.running().all(|(_, process)| {
             let Some(replica) = &process.replica else { return true };
-            replica.calls.status().is_ready && !replica.live.0.machine.subject.awaits_timer()
+            // A log at its bound may still hold back a tick.
+            let progress = process.node.client().map(|client| client.progress());
+            replica.calls.status().is_ready
+                && !replica.live.0.machine.subject.awaits_timer()
+                && progress.is_none_or(|progress| progress.decided >= progress.offered)
         })
     }
 }
