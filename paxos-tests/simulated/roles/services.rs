@@ -21,6 +21,20 @@ fn the_log_waits_for_a_service_that_is_down_while_another_saves() {
 }
 
 #[test]
+fn the_votes_on_a_failure_pass_more_waiting_clients_than_the_leader_serves() {
+    let flood: String =
+        (20..40).map(|id| format!("client {id} submits 200 values of 1200 bytes; ")).collect();
+    let script = |_| {
+        format!(
+            "{NODES}; commands may fail until a release applies them; 3 replicas; {OPENING}; disk of replicas is full; \
+             {flood}expect clients wait within 20s; pass 3s; replicas must go on; \
+             replica 1 gets 1 bad call; pass 20s; expect 1 void step"
+        )
+    };
+    sweep_and(1, script, |world| assert!(world.tally().contains_key("step failed")));
+}
+
+#[test]
 fn a_service_that_cannot_save_still_gets_calls_through_a_full_log() {
     let script = |_| {
         format!(

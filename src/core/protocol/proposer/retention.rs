@@ -6,8 +6,8 @@ use super::{Nanos, Proposer};
 use crate::limits::{ACCEPTORS_MAX, MS};
 use wire::{Control, Pressure, Role};
 
-/// A log at its bound still takes one batch in this time from the service that holds it. Its state may be
-/// one that cannot be saved, and only a command can repair that.
+/// A log at its bound still takes one batch in this time from each replica of the service that holds it. Its
+/// state may be one that cannot be saved, and only a command or the votes on a failure can repair that.
 const EXEMPTION_INTERVAL: Nanos = 1000 * MS;
 
 #[derive(Default)]
@@ -42,7 +42,7 @@ impl Proposer {
         self.tell_retention(Role::Learner, out); // replicas may not hear the acceptors
         if now >= self.pressures.next_exemption {
             self.pressures.next_exemption = now + EXEMPTION_INTERVAL;
-            self.proposals.exempt_instance = Some(self.proposals.proposed_until());
+            self.proposals.exempted.clear();
         }
     }
 

@@ -13,8 +13,7 @@ use crate::protocol::safety::sessions::Sessions;
 use crate::protocol::transport::flow::{cost, share};
 use core::net::SocketAddr;
 use wire::{
-    Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, MIGRATION, Role, SPAN_MAX, SessionStatus, flags,
-    sequence_field,
+    Ack, AckRecord, BEYOND_BITS, ENTRY_OVERHEAD, Entry, Role, SPAN_MAX, SessionStatus, flags, sequence_field,
 };
 use zerocopy::{FromZeros, IntoBytes};
 
@@ -156,7 +155,7 @@ impl SubmitQueue {
             return;
         }
         let decided = if entry.incarnation == applied.incarnation { applied.next } else { 0 };
-        let Some(at) = self.session(now, entry.client, entry.incarnation, decided, from) else { return };
+        let Some(at) = self.session(now, entry, decided, from, log) else { return };
         let place = (entry.number % BEYOND_BITS as u64) as usize;
         let session = &mut self.clients[at];
         (session.heard, session.at) = (now, from);
@@ -340,10 +339,10 @@ impl SubmitQueue {
     fn session(
         &mut self,
         now: Nanos,
-        client: u16,
-        incarnation: u64,
+        Entry { client, incarnation, .. }: Entry<'_>,
         decided: u64,
         from: SocketAddr,
+        log: &impl EntryLog,
     ) -> Option<usize> {
         let is_silent = |session: &ClientSession| now.saturating_sub(session.heard) >= ACTIVE;
         let served = usize::from(self.index[usize::from(client)]);
@@ -361,10 +360,10 @@ impl SubmitQueue {
             self.clients.len()
         } else {
             // The client that was silent for longest gives way. It loses nothing: its session lives
-            // in the log. Clients that are held back never fall silent, and may be waiting for a migration.
+            // in the log. Clients that are held back never fall silent, and may be waiting for an exempt one.
             let (oldest, session) =
                 self.clients.iter().enumerate().min_by_key(|(_, session)| session.heard)?;
-            if !is_silent(session) && client != MIGRATION {
+            if !is_silent(session) && !log.is_exempt(client) {
                 return None;
             }
             self.index[usize::from(session.client)] = NONE;

@@ -31,6 +31,10 @@ struct Log {
 }
 
 impl EntryLog for Log {
+    fn is_exempt(&self, client: u16) -> bool {
+        client == wire::MIGRATION
+    }
+
     fn session(&self, client: u16) -> &Session {
         self.sessions.get(client)
     }
