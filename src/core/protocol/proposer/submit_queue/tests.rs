@@ -4,6 +4,7 @@ use super::*;
 use crate::limits::{CLIENTS_MAX, MS, REORDER_POOL};
 use crate::protocol::safety::sessions::Session;
 use core::net::Ipv4Addr;
+use wire::MIGRATION;
 use wire::{Ballot, Body, Entry, Layout, Packet, ProcessId};
 
 const ROOM: usize = 100;
@@ -32,7 +33,7 @@ struct Log {
 
 impl EntryLog for Log {
     fn is_exempt(&self, client: u16) -> bool {
-        client == wire::MIGRATION
+        client == MIGRATION
     }
 
     fn session(&self, client: u16) -> &Session {
