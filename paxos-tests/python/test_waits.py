@@ -42,13 +42,18 @@ def test_waits_in_asyncio(node):
 
 
 def test_a_failure_names_the_timer(node):
-    class Fails(Locks):
-        def on_timer(self, name):
-            raise KeyError(name)
+    class Fails(paxos.StateMachine):
+        timers = paxos.Timers()
 
-    locks = node.service(Fails())
-    locks.acquire("door", "ada", 0.2)
-    failure = locks.replica.wait_failure(LONG)
+        def apply(self, command):
+            self.timers.set(command.bytes, 0.2)
+
+        def on_timer(self, key):
+            raise KeyError(key)
+
+    replica = node.replica(Fails())
+    replica.call(b"door", LONG)
+    failure = replica.wait_failure(LONG)
     assert '`on_timer` for the timer "door"' in str(failure) and isinstance(failure.__cause__, KeyError)
 
 
