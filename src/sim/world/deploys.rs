@@ -35,6 +35,8 @@ pub(super) struct DeployRecord {
     kept: u64,
     /// How many commands it has applied, which a careless release counts in a new field.
     pub commands: u64,
+    /// Its state has differed until a value repaired it. Peers that replay the log can still outvote the earlier state.
+    pub was_repaired: bool,
 }
 
 impl DeployRecord {
@@ -142,7 +144,8 @@ impl World {
 
     /// Its operator rolls the deploy back, and empties the directory if the saved state is wrong, too.
     pub(super) fn quarantine(&mut self, replica: &mut ReplicaHost) {
-        assert!(replica.live.0.machine.rewritten > 0, "replica {} is said to have diverged", replica.id);
+        let has_differed = replica.live.0.machine.rewritten > 0 || replica.deploy.was_repaired;
+        assert!(has_differed, "replica {} is said to have diverged", replica.id);
         self.note("canary stopped", replica.id);
         self.end_changed_behaviour();
         replica.restarts = true;

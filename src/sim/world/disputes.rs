@@ -50,7 +50,7 @@ impl Disputes {
         let own = self.drifts.iter().filter(|(at, id, _)| (*at, *id) == (value, replica.id));
         *rewritten += own.map(|(_, _, amount)| amount).sum::<u64>();
         if self.repairs.contains(&value) {
-            *rewritten = 0;
+            replica.deploy.was_repaired |= std::mem::take(rewritten) > 0;
         }
     }
 }
