@@ -6,8 +6,8 @@ use core::net::SocketAddr;
 use wire::{Body, Packet, Role, flags};
 
 impl Proposer {
-    /// Takes a packet through all guards, in an order that matters. Returns whether the proposer may act on it.
-    /// It may not if the identity check has dealt with the packet.
+    /// Takes a packet through all guards, in an order that matters. Returns `false` if the identity check has
+    /// dealt with the packet, so that no handler needs it.
     #[inline]
     pub(super) fn screen(
         &mut self,
