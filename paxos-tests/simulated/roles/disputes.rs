@@ -58,6 +58,18 @@ fn a_replica_that_yields_does_not_answer_after_its_restart() {
     }
 }
 
+/// The older replica is not ready without its peer's acceptor, and its dispute expires meanwhile.
+#[test]
+fn a_replica_that_yields_does_not_answer_after_an_outage_of_the_cluster() {
+    let two = "nodes 1 2; suspicion after 400ms; 2 durable acceptors; 2 proposers";
+    check(0, |seed| {
+        format!(
+            "{}; crash replica 2; pass 15s; revive replica 2; replica 2 gets 10 reads; pass 4s; {ANSWER}",
+            dispute(seed, &[0, 1]).replacen(THREE, two, 1)
+        )
+    });
+}
+
 #[test]
 fn a_replica_that_restarts_with_an_early_clock_waits_for_its_comparison() {
     check(0, |seed| {
