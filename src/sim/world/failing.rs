@@ -160,7 +160,12 @@ impl World {
     /// Its operator starts the replica with the fix, and empties a directory that holds a void step.
     pub(super) fn halt(&mut self, replica: &mut ReplicaHost, position: Position, reason: Halt) {
         let releases = &mut self.service.releases;
-        assert!(!releases.must_go_on, "replica {} stops at {position}: {reason:?}", replica.id);
+        let lacks_snapshot = replica.has_failed_to_save && replica.calls.status().saved.is_none();
+        assert!(
+            !releases.must_go_on || reason == Halt::Stranded && lacks_snapshot,
+            "replica {} stops at {position}: {reason:?}",
+            replica.id
+        );
         releases.deployed.insert(replica.id, releases.fix.expect("a step has failed"));
         (replica.closes_with, replica.restarts, replica.is_discarded) =
             (Some(0), true, reason == Halt::Saved);

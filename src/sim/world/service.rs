@@ -353,6 +353,7 @@ impl World {
             let progress = process.node.client().map(|client| client.progress());
             replica.calls.status().is_ready
                 && !replica.live.0.machine.subject.awaits_timer()
+                && !replica.owes_tick
                 && progress.is_none_or(|progress| progress.decided >= progress.offered)
         })
     }
