@@ -35,6 +35,16 @@ fn a_learner_soon_finds_the_oldest_instance_of_any_log() {
     }
 }
 
+/// The log has 3,640 instances, and a request asks for 28. The leader holds 1,024, and sends only the last 256.
+#[test]
+fn acceptors_serve_a_learner_that_has_asked_them_for_the_oldest_instance() {
+    let world =
+        run("packets are sealed; checkpoints every 2048 instances; leaders propose 256 instances ahead; \
+         acceptors keep 100000 KiB; 3 acceptors; 1 proposer; client 1 submits 5000 values of 1000 bytes; \
+         expect clients done within 9s; pass 1s; start learner 1; expect all delivered within 1s");
+    assert!(world.sent(wire::Kind::Fetch) >= (3640 - 256) / 28, "{}", world.sent(wire::Kind::Fetch));
+}
+
 /// A late learner fetches all that the acceptors keep: 100 KiB are 140 values, and two intervals add at most 128.
 /// A later leader has them keep four times `keep` at first, for the learners of its predecessor.
 #[test]
