@@ -235,11 +235,11 @@ class Adapter:
             except BaseException as error:
                 self.fail("position", error)
 
-    def snapshot(self) -> Callable[[_native.Stream], None] | None:
+    def snapshot(self, is_for_undo: bool) -> Callable[[_native.Stream], None] | None:
         """An exception counts as a failed save, which the replica retries."""
         with self.lock:
             try:
-                state = self._copy_state()
+                state = self._copy_state(is_for_undo)
                 if state is None:
                     return None
                 refuse_deferred(state, "snapshot")
@@ -306,7 +306,7 @@ class Adapter:
     def _fire(self, key: bytes) -> object:
         return self.machine.on_timer(key)
 
-    def _copy_state(self) -> Any:
+    def _copy_state(self, is_for_undo: bool) -> Any:
         """Returns what StateMachine.snapshot() does."""
         return self.machine.snapshot() if hasattr(self.machine, "snapshot") else None
 

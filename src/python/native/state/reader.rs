@@ -6,6 +6,7 @@
 use super::graph::Body;
 use super::tokens::Tokens;
 use pyo3::exceptions::PyLookupError;
+use pyo3::ffi;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyDict, PyList};
 use std::collections::BTreeMap;
@@ -73,6 +74,8 @@ struct Builder<'py> {
     make: Option<Object<'py>>,
     /// Puts the parts into that object, or else returns an object that consists of them.
     fill: Object<'py>,
+    /// The fields of a plain record, in their order. A record with just these needs no call of `fill`.
+    fields: Vec<Object<'py>>,
 }
 
 enum Kind<'py> {
@@ -101,6 +104,27 @@ struct Frame<'py> {
 enum Part<'py> {
     Whole(Object<'py>),
     Open(Frame<'py>),
+}
+
+impl Builder<'_> {
+    /// Takes names and values in turn. Returns false if the names are not the `fields`.
+    fn assign(&self, record: &Object<'_>, parts: &[Object<'_>]) -> PyResult<bool> {
+        let pairs = self.fields.iter().zip(parts.chunks_exact(2));
+        if self.fields.is_empty()
+            || parts.len() != 2 * self.fields.len()
+            || !pairs.clone().all(|(field, pair)| field.eq(&pair[0]).unwrap_or(false))
+        {
+            return Ok(false);
+        }
+        for (field, pair) in pairs {
+            // SAFETY: all three objects are alive. This is `object.__setattr__`, which a frozen class allows.
+            if unsafe { ffi::PyObject_GenericSetAttr(record.as_ptr(), field.as_ptr(), pair[1].as_ptr()) } != 0
+            {
+                return Err(PyErr::fetch(record.py()));
+            }
+        }
+        Ok(true)
+    }
 }
 
 impl<'py> Reader<'py> {
@@ -189,7 +213,9 @@ impl<'py> Reader<'py> {
         }
         let found = self.builders.call_method1("find", (PyBytes::new(self.builders.py(), tag),))?;
         let found = match found.extract()? {
-            Some((body, make, fill)) => Some(Rc::new(Builder { body: Body::from_number(body)?, make, fill })),
+            Some((body, make, fill, fields)) => {
+                Some(Rc::new(Builder { body: Body::from_number(body)?, make, fill, fields }))
+            }
             None => None,
         };
         self.tags.insert(tag.to_vec(), found.clone());
@@ -256,6 +282,11 @@ impl<'py> Reader<'py> {
     fn build(&mut self, frame: &Frame<'py>) -> PyResult<Object<'py>> {
         let (py, mut parts) = (self.builders.py(), self.parts.drain(frame.first..));
         let object = frame.number.map(|number| self.numbered[number].0.clone());
+        if let (Kind::Tagged { builder, .. }, Some(record)) = (&frame.kind, &object)
+            && builder.assign(record, parts.as_slice())?
+        {
+            return Ok(record.clone());
+        }
         let plain = object.clone().filter(|_| matches!(frame.kind, Kind::Plain));
         let content = match frame.body {
             Body::Single => parts.next().expect("`has_part` has asked for one"),

@@ -278,6 +278,7 @@ class Builder(NamedTuple):
     body: Body
     make: Callable[[], Any] | None
     fill: Callable[..., Any]
+    fields: tuple[str, ...] = ()
 
 
 def _fill_mapping(mapping: dict[Any, Any], parts: list[Any]) -> None:
@@ -399,7 +400,7 @@ class Builders:
             return Builder(Body.FIELDS, functools.partial(_models.make_empty, kind), fill_model)
         if issubclass(kind, tuple):
             return Builder(Body.FIELDS, None, make_tuple)
-        return Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill)
+        return Builder(Body.FIELDS, functools.partial(object.__new__, kind), fill, tuple(names))
 
     def _adapt(self, kind: str, fields: dict[str, Any], stored: dict[str, Any]) -> dict[str, Any]:
         """Fits a record of another release to its class."""
