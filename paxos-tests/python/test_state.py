@@ -136,6 +136,36 @@ def test_shared_objects_cost_no_more_than_one(kind):
     assert is_shared
 
 
+TUPLES = [lambda one: (one,), lambda one: ((1, (one,)),), lambda one: Point(one, 2)]
+
+
+def innermost(value):
+    while isinstance(value, tuple):
+        value = next(part for part in value if not isinstance(part, int))
+    return value
+
+
+@pytest.mark.parametrize("wrap", TUPLES)
+@pytest.mark.parametrize("make", [list, dict, set, lambda: Town("a")])
+def test_an_object_in_a_shared_tuple_stays_one_object(wrap, make):
+    first, second = restored([wrap(make())] * 2)
+    assert innermost(first) is innermost(second)
+
+
+def test_a_record_in_a_key_stays_the_one_in_its_value():
+    key = (Town("a"), 1)
+    ((key, value),) = restored({key: key}).items()
+    assert key[0] is value[0]
+
+
+@pytest.mark.parametrize("wrap", TUPLES)
+def test_a_cycle_through_a_tuple_comes_back(wrap):
+    outer = wrap([])
+    innermost(outer).append(outer)
+    inner = innermost(restored(outer))
+    assert innermost(inner[0]) is inner
+
+
 def test_a_cycle_comes_back_and_has_a_digest():
     towns = [Town(str(number)) for number in range(50)]
     for at, town in enumerate(towns):

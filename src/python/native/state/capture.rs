@@ -34,6 +34,7 @@ pub fn capture<'py>(attributes: Vec<(String, Object<'py>)>, forms: Object<'py>) 
         seen: HashMap::new(),
         parts: Vec::new(),
         postponed: Vec::new(),
+        shared: Vec::new(),
     };
     for (name, value) in &attributes {
         capture.push_attribute(value).map_err(|error| within(py, name, error))?;
@@ -56,6 +57,7 @@ pub fn capture<'py>(attributes: Vec<(String, Object<'py>)>, forms: Object<'py>) 
         is_mutable: false,
         names: attributes.into_iter().map(|(name, _)| name).collect(),
     });
+    capture.graph.share_parts_of_immutable(capture.shared);
     Ok(capture.graph)
 }
 
@@ -70,6 +72,8 @@ struct Capture<'py> {
     /// The cells of the nodes that are being copied.
     parts: Vec<Cell>,
     postponed: Vec<(u32, Object<'py>)>,
+    /// The nodes that have come again.
+    shared: Vec<u32>,
 }
 
 /// How to take the objects of one type apart.
@@ -113,9 +117,7 @@ impl<'py> Capture<'py> {
         // Its container has one reference, and the caller another.
         let may_recur = references > 2 && (text.is_none() || object.len()? >= SHARED_TEXT_MIN);
         if may_recur && let Some(&(cell, _)) = self.seen.get(&address) {
-            if let Cell::Node(node) = cell {
-                self.graph.nodes[node as usize].is_shared = true;
-            }
+            self.shared.extend(cell.node().filter(|node| self.graph.share(*node)));
             return Ok(cell);
         }
         let cell = match text {

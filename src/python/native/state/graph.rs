@@ -40,7 +40,7 @@ pub struct Node {
     pub start: u32,
     pub end: u32,
     pub is_truthy: bool,
-    /// More than one cell refers to it.
+    /// More than one cell refers to it, or it is a part of such a node that is immutable.
     pub is_shared: bool,
 }
 
@@ -113,6 +113,21 @@ impl Graph {
 
     pub fn fields(&self, node: u32) -> impl Iterator<Item = (&str, Cell)> {
         iter::zip(self.form(node).names.iter().map(String::as_str), self.parts(node).iter().copied())
+    }
+
+    /// Returns whether the node was not shared before.
+    pub fn share(&mut self, node: u32) -> bool {
+        !mem::replace(&mut self.nodes[node as usize].is_shared, true)
+    }
+
+    /// A snapshot repeats a tuple wherever it occurs, but the lists and records in it must stay one object each.
+    pub fn share_parts_of_immutable(&mut self, mut shared: Vec<u32>) {
+        while let Some(node) = shared.pop() {
+            let Node { start, end, .. } = self.node(node);
+            for at in if self.form(node).is_mutable { 0..0 } else { start..end } {
+                shared.extend(self.cells[at as usize].node().filter(|part| self.share(*part)));
+            }
+        }
     }
 
     /// Returns no bytes unless the cell is a text.
