@@ -181,7 +181,10 @@ impl<S: ArchiveSource> Archive<S> {
                     break;
                 }
                 switches.note(&value);
-                (last, decided_by) = (Some(moment), moment.time.unwrap_or(walk.file_time()));
+                // The walk may read a value of this backup from a later file.
+                let is_in_base = moment.position.instance < base.file.until;
+                let stored_at = if is_in_base { base.file.time } else { walk.file_time() };
+                (last, decided_by) = (Some(moment), moment.time.unwrap_or(stored_at));
             }
         }
         let end = Position { log_id: self.log_id, instance: walk.next_instance(), index: 0 };

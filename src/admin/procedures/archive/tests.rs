@@ -112,6 +112,21 @@ fn a_point_that_the_archive_cannot_vouch_for_is_refused_with_the_nearest_ones() 
     assert!(refusal(Point::After(Position { log_id: 9, ..at(1, 0) })).contains("another log"));
 }
 
+/// The archiver has not seen the values of its first backup being decided, so they have no time.
+#[test]
+fn a_later_full_backup_with_the_same_values_makes_no_time_unreachable() {
+    let mut files = archive(&[1..2, 2..3]);
+    for file in [file(FileKind::Full, 0..1), file(FileKind::Full, 0..3)] {
+        let mut writer = BackupWriter::new(Vec::new()).unwrap();
+        (0..file.until).for_each(|at| writer.batch(at, Batch::parse(&batch(at)).unwrap()).unwrap());
+        let contents =
+            Contents { log_id: LOG, is_whole: true, decided_until: file.until, ..writer.contents.clone() };
+        writer.finish(&contents).unwrap();
+        files.0.insert(file.to_string(), writer.into_sink());
+    }
+    assert_eq!(restored(&files, Point::Time(Timestamp(200))).unwrap().len(), 4);
+}
+
 #[test]
 fn a_bad_file_is_named_and_costs_only_what_needs_it() {
     let name = file(FileKind::Segment, 2..4).to_string();
