@@ -25,5 +25,5 @@ else:
 with node:
     counter = node.service(Counter())
     while True:
-        print(counter.count(), flush=True)
+        print(f"{counter.count()}\n", end="", flush=True)
         time.sleep(1)

@@ -11,6 +11,7 @@ use super::recover::stopped::StoppedAcceptor;
 use super::{CommandError, complain, print};
 use clap::Args;
 use owner::{FileOwner, hand_over, make_directory};
+use paxos_admin::procedures::archive::Point;
 use paxos_admin::procedures::restore::{
     RestoreError, RestoreOptions, RestoreTarget, restore_verified, verify,
 };
@@ -133,7 +134,8 @@ pub fn run(args: &RestoreArgs) -> Result<ExitCode, CommandError> {
             conf.path.display()
         );
     }
-    if former_ids.len().max(conf.acceptor_ids.len()) > 1 {
+    // Whoever names a point wants to lose the later values.
+    if former_ids.len().max(conf.acceptor_ids.len()) > 1 && args.end.point() == Point::End {
         text += &format!(
             "\nIf the other nodes still have the log, they hold values that the backup lacks. To lose none, move\n\
              {} aside, and start this node with an empty directory, so that it rejoins. Otherwise go on below.\n",

@@ -196,7 +196,7 @@ impl fmt::Display for Unsupported {
                 }
                 write!(f, ". Start a release that has version {version}")?;
                 if version < lowest {
-                    f.write_str(", or, with an empty directory, start this one while an upgraded replica runs")?;
+                    f.write_str(", or, with an empty directory, start this one once an upgraded replica is ready")?;
                 }
                 Ok(())
             }
