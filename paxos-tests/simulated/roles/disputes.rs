@@ -71,6 +71,17 @@ fn a_replica_that_yields_does_not_answer_after_an_outage_of_the_cluster() {
 }
 
 #[test]
+fn a_replica_that_restarts_in_a_dispute_waits_for_a_late_comparison() {
+    check(0, |_| {
+        format!(
+            "{}; crash replica 2; replica 2 hears no comparison; revive replica 2; replica 2 gets 10 reads; pass 4s; \
+             replica 2 hears again; {ANSWER}",
+            dispute(0, &[0, 1])
+        )
+    });
+}
+
+#[test]
 fn a_replica_that_restarts_with_an_early_clock_waits_for_its_comparison() {
     check(0, |seed| {
         let restarts = "clocks are set back; restart acceptor 2; restart acceptor 1; restart acceptor 3";
