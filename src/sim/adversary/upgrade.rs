@@ -26,12 +26,17 @@ impl Adversary {
         if self.cluster.layout.has_replicas {
             // These calls wait for a leader that raises the log, or for one that hears the replicas' request.
             self.say("replicas get 3 calls and reads");
-            if self.chance.percent(70) {
+            let restarts = self.chance.percent(70);
+            if restarts {
                 self.upgrade();
             }
             self.say(format!("programs have level {}", level::HIGHEST));
             self.cluster.has_low_log = false;
             self.say("calm");
+            if !restarts {
+                // Nothing holds the log until the replicas have asked again, for the raise and for their records.
+                self.say("pass 200ms");
+            }
         } else if self.chance.percent(40) {
             self.say("programs have any level"); // Every restart upgrades a process, or rolls it back.
         }

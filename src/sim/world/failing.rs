@@ -157,7 +157,8 @@ impl World {
         self.note("snapshot reloaded", (replica.id, image.state));
     }
 
-    /// Its operator starts the replica with the fix, and empties a directory that holds a void step.
+    /// Its operator starts the replica with the fix, and empties a directory that holds a void step. In the calm
+    /// episode a restart must do, because mixed releases would stop further replicas.
     pub(super) fn halt(&mut self, replica: &mut ReplicaHost, position: Position, reason: Halt) {
         let releases = &mut self.service.releases;
         let lacks_snapshot = replica.has_failed_to_save && replica.calls.status().saved.is_none();
@@ -166,7 +167,9 @@ impl World {
             "replica {} stops at {position}: {reason:?}",
             replica.id
         );
-        releases.deployed.insert(replica.id, releases.fix.expect("a step has failed"));
+        if !releases.must_go_on {
+            releases.deployed.insert(replica.id, releases.fix.expect("a step has failed"));
+        }
         (replica.closes_with, replica.restarts, replica.is_discarded) =
             (Some(0), true, reason == Halt::Saved);
         replica.core.abandon();
