@@ -50,8 +50,8 @@ impl PeerSearch {
         }
         let peer = peers.iter().copied().find(|peer| !self.asked.contains(peer));
         self.asked.extend(peer);
-        // A peer that is heard during a pause restarts it, so that a slow attempt cannot end the round.
-        self.next_round = peer.is_none().then(|| self.next_round.unwrap_or(now + self.pause));
+        // A peer that is heard during a pause does not prolong it, or short-lived learners would stall the search.
+        self.next_round = self.next_round.or(peer.is_none().then_some(now + self.pause));
         peer
     }
 
@@ -90,6 +90,19 @@ mod tests {
             }
             assert_eq!((asked, now), (peers.repeat(12), SEARCH_TIME + 24 * attempt));
         }
+    }
+
+    #[test]
+    fn learners_that_come_and_go_do_not_keep_a_peer_from_being_asked_again() {
+        let address = |port| SocketAddr::from(([127, 0, 0, 1], port));
+        let (mut search, mut asked) = (PeerSearch::new(Some(Stop::Done)), 0);
+        for second in 0..20 {
+            let peers = [address(100 + second as u16), address(1)];
+            for now in (1000 * second..1000 * (second + 1)).map(|ms| ms * MS) {
+                asked += u32::from(search.next(now, &peers) == Some(address(1)));
+            }
+        }
+        assert_eq!(asked, 11);
     }
 
     #[test]
