@@ -115,12 +115,13 @@ impl Graph {
         iter::zip(self.form(node).names.iter().map(String::as_str), self.parts(node).iter().copied())
     }
 
-    /// Returns whether the node was not shared before.
+    /// Marks the node as shared, and returns whether that is new.
     pub fn share(&mut self, node: u32) -> bool {
         !mem::replace(&mut self.nodes[node as usize].is_shared, true)
     }
 
-    /// A snapshot repeats a tuple wherever it occurs, but the lists and records in it must stay one object each.
+    /// Marks the parts of these shared nodes too, if they are immutable. A snapshot repeats a tuple wherever it
+    /// occurs, but each list or record in it must stay one object.
     pub fn share_parts_of_immutable(&mut self, mut shared: Vec<u32>) {
         while let Some(node) = shared.pop() {
             let Node { start, end, .. } = self.node(node);
