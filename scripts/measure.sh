@@ -83,12 +83,9 @@ bench catch-up catch-up --runs 3 --rate 200000
 if [[ $wants_all ]]; then
     section python "$target/measure/bin/python" "$suite/python/compare.py" 7
     section large-state "$target/measure/bin/python" "$suite/python/large_state.py" 1000000 1
-    section sqlite-batches "$target/measure/bin/python" "$suite/python/batches.py" "$target"
-    section archive env RESULTS="$results/archive" "$suite/bench/run_archive_link.sh" "$here" 40
     section congestion "$suite/namespaces/hosts/run.sh" congestion
     versus compare etcd,nats store-1024 "$(dirname "$PAXOS_BIN")"
     versus fanout nats fanout "$(dirname "$PAXOS_BIN")"
-    section crowd env RESULTS="$results/crowd" "$suite/namespaces/run_crowd.sh" "$here" 1000
     section gateway "$suite/processes/gateway/run.sh" bench
 fi
 for name in "${failures[@]}"; do echo "measure.sh: the section $name has failed; see $results/$name.txt" >&2; done
