@@ -8,6 +8,7 @@ pub mod embed {
     mod fork;
     pub mod hub;
     mod machine;
+    mod undo;
     mod value;
     pub mod wait;
 

@@ -20,6 +20,10 @@ pub mod typed {
         Ok(None)
     }
 
+    pub fn failed_reply(_: &(dyn std::any::Any + Send)) -> Option<Box<[u8]>> {
+        None
+    }
+
     impl Codec {
         pub fn json_of(command: &[u8]) -> Cow<'_, [u8]> {
             command.into()
@@ -38,6 +42,10 @@ pub mod typed {
         }
 
         pub fn judge(&self, _: &[u8]) -> Judgement {
+            match *self {}
+        }
+
+        pub fn judge_members(&self, _: &[u8]) -> Judgement {
             match *self {}
         }
 
@@ -109,6 +117,10 @@ pub mod saver {
     impl Saver {
         pub fn open(_: &Path, _: impl Sized, _: impl Sized) -> Result<(Saver, StoredState), Failure> {
             Ok(Default::default())
+        }
+
+        pub fn reload<M>(&self, _: &mut M) -> Result<StoredState, Failure> {
+            unreachable!("there is no snapshot")
         }
 
         pub fn load_older(&self, _: impl Sized) -> Option<Position> {
