@@ -61,7 +61,7 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
     // The crowd greets in waves, also during a join. The time just before it shows how much that is.
     let join = "1 auto learner; 1 auto client submits 0 values and stay; pass 3ms";
     // A larger crowd adds more noise, so it needs more samples.
-    let mut joins: Vec<Cost> = (0..(count / 10).max(9) | 1)
+    let joins: Vec<Cost> = (0..(count / 10).max(9) | 1)
         .map(|_| {
             let [_, before, during] = ["pass 104ms", "pass 3ms", join].map(|text| cost(&mut world, text));
             Cost {
@@ -70,11 +70,16 @@ fn measure(cluster: &str, count: u64) -> CrowdCost {
             }
         })
         .collect();
-    joins.sort_by_key(|join| join.read);
+    // Each count gets its own median, because the two vary independently.
+    let median = |part: fn(&Cost) -> u64| {
+        let mut samples: Vec<u64> = joins.iter().map(part).collect();
+        samples.sort_unstable();
+        samples[samples.len() / 2]
+    };
     cost(&mut world, "expect all delivered within 1s; expect at most 0 campaigns");
     let costs = CrowdCost {
         idle: Cost { sent: each(idle.sent, alone.sent), read: each(idle.read, alone.read) },
-        join: joins[joins.len() / 2],
+        join: Cost { sent: median(|join| join.sent), read: median(|join| join.read) },
     };
     println!("{cluster}: {count} of each start with {start:?}, and then have {costs:?}");
     costs
