@@ -2,6 +2,7 @@
 
 use crate::{run_seed, sweep_and};
 use paxos_sim::{Chance, Script, World};
+use std::cell::Cell;
 
 const NODES: &str = "nodes 1 2 3; suspicion after 400ms; leaders propose 16 instances ahead; 3 durable acceptors; \
     3 proposers; commands may fail until a release applies them";
@@ -74,7 +75,13 @@ fn a_replica_that_has_saved_a_void_command_stops_and_rejoins_without_its_state()
              end replica 3; pass 1s; heal; pass 9s; expect 1 void step; revive replica 3; {ANSWER}"
         )
     };
-    sweep_and(1, script, |world| assert_eq!(count(world, "halted with a void step saved"), 1));
+    let has_halted = Cell::new(false);
+    sweep_and(1, script, |world| match count(world, "halted with a void step saved") {
+        1 => has_halted.set(true),
+        // The simulator fails some saves. Without its last one, the replica has no reason to stop.
+        halts => assert!(halts == 0 && count(world, "unreadable snapshot") > 0, "{:?}", world.tally()),
+    });
+    assert!(has_halted.get());
 }
 
 #[test]
@@ -104,11 +111,12 @@ fn replicas_whose_first_batch_fails_hear_each_other_and_go_on() {
 
 #[test]
 fn a_replica_is_not_ready_while_a_vote_is_overdue() {
+    // Replica 3 opens its session with a sound call, so that the next proposal holds the bad one.
     let script = |_| {
         format!(
-            "{NODES}; 3 replicas; {OPENING}; replicas must go on; delay 20ms; replica 3 gets 1 bad call; \
-             wait for 2a at most 200ms; replica 3 is cut off; pass 5s; expect node 1 ready; pass 4s; \
-             expect node 1 not ready; heal; {ANSWER}; expect 1 void step"
+            "{NODES}; 3 replicas; {OPENING}; replica 3 gets 1 call; {ANSWER}; pass 3s; replicas must go on; \
+             delay 20ms; replica 3 gets 1 bad call; wait for 2a at most 200ms; replica 3 is cut off; pass 5s; \
+             expect node 1 ready; pass 4s; expect node 1 not ready; heal; {ANSWER}; expect 1 void step"
         )
     };
     sweep_and(2, script, |world| assert_eq!(count(world, "replica halted"), 0));
