@@ -55,12 +55,12 @@ section() {
 # bench NAME ARGUMENT...
 bench() { section "$1" "$PAXOS_BIN" -q bench "${@:2}"; }
 
-{ git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/machine.txt"
+{ git -C "$here" describe --always --dirty || true; uname -sr; nproc; grep -m 1 'model name' /proc/cpuinfo; } >"$results/host.txt"
 # A busy host lowers the figures of a virtual machine, so the results include the steal time.
 ticks_at_start=$(head -n 1 /proc/stat)
 note_steal_time() {
     awk '{ sign = NR == 1 ? -1 : 1; steal += sign * $9; for (i = 2; i <= 9; i++) all += sign * $i }
-        END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/machine.txt"
+        END { printf "steal time: %.0f %%\n", all ? 100 * steal / all : 0 }' <<<"$ticks_at_start"$'\n'"$(head -n 1 /proc/stat)" >>"$results/host.txt"
 }
 trap note_steal_time EXIT
 
