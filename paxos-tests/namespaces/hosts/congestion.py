@@ -125,7 +125,8 @@ def configure(lab: Lab, hosts: list[Host]) -> Path:
     init = [PAXOS, "init", "--dir", lab.path, *(host.v4 for host in hosts)]
     subprocess.run(init, check=True, capture_output=True)
     conf = lab.path / "paxos.conf"
-    lines = (conf.read_text() + os.environ.get("SETTINGS", "")).splitlines()
+    # The router recognizes a repeat by its values, so it must be able to read them.
+    lines = (conf.read_text() + "encrypt no\n" + os.environ.get("SETTINGS", "")).splitlines()
     conf.write_text("\n".join({line.partition(" ")[0]: line for line in lines}.values()) + "\n")
     return conf
 
