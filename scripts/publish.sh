@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# publish.sh [OPTION...]: publishes the crates of the workspace, with Cargo 1.90 or later. OPTIONs go to `cargo publish`.
+# publish.sh [OPTION...]: publishes the crates of the workspace. OPTIONs go to `cargo publish`.
 # crates.io takes five new crates at once, and then one every ten minutes. Cargo stops at that limit, and then refuses to
 # continue because some crates exist already. So this script waits, and leaves those out. If it fails, run it again.
 set -euo pipefail

@@ -32,7 +32,7 @@ build_releases() {
         targets=(--lib --bin paxos)
         # Only the previous release runs typed services and records fixtures.
         [[ $version != "$previous" ]] || targets+=(--bin wire --examples)
-        # Further optimization would take longer than it saves in the tests. Since Cargo 1.91 the releases share their dependencies.
+        # Further optimization would take longer than it saves in the tests. The releases share their dependencies.
         (cd "$release" && CARGO_PROFILE_RELEASE_LTO=off CARGO_PROFILE_RELEASE_OPT_LEVEL=1 CARGO_PROFILE_RELEASE_CODEGEN_UNITS=16 \
             CARGO_PROFILE_RELEASE_DEBUG=false CARGO_BUILD_BUILD_DIR=$PAXOS_RELEASES/build CFLAGS=-O0 \
             cargo build --release --workspace --locked --target-dir target \

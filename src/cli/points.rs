@@ -26,7 +26,7 @@
 //! only times are the stamps that replicas put on calls for timers and request ids. They tell when a call
 //! was submitted, in cluster time.
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use jiff::civil::{DateTime, Time};
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::{Offset, TimeZone};
@@ -54,7 +54,7 @@ pub struct Age {
 
 /// A time without a zone is local.
 pub fn position_or_time(text: &str) -> Result<PositionOrTime, String> {
-    read(text.trim(), &Zoned::now())
+    read(text.trim(), &ZonedDateTime::now())
 }
 
 /// A length of time such as `7d` or `90min`.
@@ -72,11 +72,13 @@ pub fn age_or_all(text: &str) -> Result<Age, String> {
 
 /// A time as the clocks of this host show it, unless they show UTC.
 pub fn local(time: Timestamp) -> Option<String> {
-    let local = jiff::Timestamp::from_millisecond(time.0.try_into().ok()?).ok()?.to_zoned(TimeZone::system());
+    let local = jiff::Timestamp::from_millisecond(time.0.try_into().ok()?)
+        .ok()?
+        .to_zoned_datetime(TimeZone::system());
     (!local.offset().is_zero()).then(|| local.strftime("%F %T%.f %:z").to_string())
 }
 
-fn read(text: &str, now: &Zoned) -> Result<PositionOrTime, String> {
+fn read(text: &str, now: &ZonedDateTime) -> Result<PositionOrTime, String> {
     // A log id has eight digits, which tells a position from a date such as 1.3.2026.
     if let Some(position) = text.parse().ok().filter(|_| text.find('.') == Some(8)) {
         return Ok(PositionOrTime::Position(position));
@@ -98,7 +100,7 @@ fn read(text: &str, now: &Zoned) -> Result<PositionOrTime, String> {
     Ok(PositionOrTime::Time(Timestamp(milliseconds)))
 }
 
-fn clock_time(text: &str, now: &Zoned) -> Result<jiff::Timestamp, String> {
+fn clock_time(text: &str, now: &ZonedDateTime) -> Result<jiff::Timestamp, String> {
     let mut words = Vec::from_iter(text.split_whitespace());
     // Go writes the zone's name after its offset.
     if let [_, _, offset, _] = words[..]
@@ -233,7 +235,7 @@ mod tests {
 
     fn outcome(text: &str) -> String {
         let zone = TimeZone::posix("CET-1CEST,M3.5.0,M10.5.0/3").unwrap();
-        match read(text, &"2026-11-02T12:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned(zone)) {
+        match read(text, &"2026-11-02T12:00Z".parse::<jiff::Timestamp>().unwrap().to_zoned_datetime(zone)) {
             Ok(PositionOrTime::Position(position)) => position.to_string(),
             Ok(PositionOrTime::Time(time)) => time.to_string(),
             Err(sentence) => format!("refused: {sentence}"),

@@ -137,10 +137,7 @@ struct Truncating<'a>(&'a mut heapless::String<MESSAGE>);
 
 impl Write for Truncating<'_> {
     fn write_str(&mut self, text: &str) -> fmt::Result {
-        let mut end = text.len().min(self.0.capacity() - self.0.len());
-        while !text.is_char_boundary(end) {
-            end -= 1;
-        }
+        let end = text.floor_char_boundary(self.0.capacity() - self.0.len());
         let _ = self.0.push_str(&text[..end]); // there is room
         Ok(())
     }

@@ -42,7 +42,7 @@ impl Methods {
 
     /// Without names there are none, because they would only repeat the metrics of the path.
     pub fn series(&self) -> impl Iterator<Item = &Series> + Clone {
-        let unknown = Some(&self.unknown).filter(|_| !self.named.is_empty());
+        let unknown = (!self.named.is_empty()).then_some(&self.unknown);
         self.named.values().chain(unknown).map(|method| &method.series)
     }
 }

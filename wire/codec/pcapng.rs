@@ -261,9 +261,5 @@ fn put(file: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 fn shortened(comment: &str) -> &str {
-    let mut end = comment.len().min(COMMENT_MAX);
-    while !comment.is_char_boundary(end) {
-        end -= 1;
-    }
-    &comment[..end]
+    &comment[..comment.floor_char_boundary(COMMENT_MAX)]
 }

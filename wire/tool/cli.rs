@@ -81,7 +81,7 @@ pub fn run() -> Result<ExitCode, String> {
         WireCommand::Flow(args) => flow::run(*args),
         WireCommand::Check(args) => check::run(&args),
         WireCommand::Story(args) => story::run(&args),
-        WireCommand::Dissector => print(&dissector()),
+        WireCommand::Dissector => print(&dissector()).map(|()| ExitCode::SUCCESS),
         WireCommand::Man { dir } => {
             let program = ".SH \"SEE ALSO\"\n.TP\n\\fBpaxos(1)\\fR\nThe engine, whose packets these are.\n";
             let commands = ".SH \"SEE ALSO\"\n.TP\n\\fBwire(1)\\fR\nThe other commands.\n";
@@ -90,15 +90,15 @@ pub fn run() -> Result<ExitCode, String> {
         WireCommand::Completions { shell } => {
             let mut script = Vec::new();
             clap_complete::generate(shell, &mut WireArgs::command(), "wire", &mut script);
-            print(&String::from_utf8_lossy(&script))
+            print(&String::from_utf8_lossy(&script)).map(|()| ExitCode::SUCCESS)
         }
     }
 }
 
-fn print(text: &str) -> Result<ExitCode, String> {
+fn print(text: &str) -> Result<(), String> {
     match io::stdout().lock().write_all(text.as_bytes()) {
         Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(write_error(&error)),
-        _ => Ok(ExitCode::SUCCESS),
+        _ => Ok(()),
     }
 }
 

@@ -52,7 +52,7 @@ table! {
     chrono_date: chrono::NaiveDate = Default::default(), chrono::NaiveDate::MAX;
     chrono_delta: chrono::TimeDelta = Default::default(), chrono::TimeDelta::milliseconds(-1);
     jiff_timestamp: jiff::Timestamp = Default::default(), jiff::Timestamp::MIN;
-    jiff_zoned: jiff::Zoned = parse("1970-01-01T00:00:00+01:00[+01:00]"), parse("2030-01-01T00:00:00+02:00[+02:00]");
+    jiff_zoned: jiff::ZonedDateTime = parse("1970-01-01T00:00:00+01:00[+01:00]"), parse("2030-01-01T00:00:00+02:00[+02:00]");
     jiff_date: jiff::civil::Date = Default::default(), parse("2028-02-29");
     jiff_duration: jiff::SignedDuration = Default::default(), jiff::SignedDuration::from_millis(-1500);
     time_moment: time::OffsetDateTime = time::OffsetDateTime::UNIX_EPOCH, time::Date::MAX.midnight().assume_utc();

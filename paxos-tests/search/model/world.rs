@@ -151,9 +151,11 @@ impl World {
             }
             // A leader writes a checkpoint only of what is decided.
             let waits = self.shape.trims && !state.known(ballot, 0);
-            for instance in 0..if waits { 1 } else { instances } {
-                if phase2 && state.led[ballot][instance] != 0 {
-                    each(self.packets.propose(ballot, instance, state.led[ballot][instance]));
+            for (instance, &value) in
+                state.led[ballot][..if waits { 1 } else { instances }].iter().enumerate()
+            {
+                if phase2 && value != 0 {
+                    each(self.packets.propose(ballot, instance, value));
                 }
             }
             if !self.shape.decisions {

@@ -294,7 +294,7 @@ impl Sweep {
                 let next = |first: u64| first - first % FAMILY + FAMILY;
                 let first = self
                     .next
-                    .fetch_update(Ordering::Relaxed, Ordering::Relaxed, |first| Some(next(first)))
+                    .try_update(Ordering::Relaxed, Ordering::Relaxed, |first| Some(next(first)))
                     .expect("there always is a next one");
                 seeds = first + 1..next(first);
                 first

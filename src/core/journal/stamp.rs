@@ -71,7 +71,7 @@ impl Stamp {
     /// Zeroes the sectors that nobody has written since the use with this stamp.
     pub(super) fn hide(self, sectors: &mut [u8]) {
         let ones = |sector: &[u8]| sector.iter().map(|byte| byte.count_ones()).sum::<u32>();
-        for sector in sectors.chunks_exact_mut(SECTOR) {
+        for sector in sectors.as_chunks_mut::<SECTOR>().0 {
             if self.is_on(sector) || Stamp::NONE.is_on(sector) && ones(sector) <= ERASED_FLIPS_MAX {
                 sector.fill(0);
             }
@@ -89,7 +89,7 @@ impl Stamp {
     /// Undoes [`Stamp::insert`]. Also returns whether all stamps were intact.
     pub(super) fn remove(self, sectors: &[u8]) -> (Vec<u8>, bool) {
         let (mut bytes, mut intact) = (Vec::with_capacity(sectors.len()), true);
-        for sector in sectors.chunks_exact(SECTOR) {
+        for sector in sectors.as_chunks::<SECTOR>().0 {
             bytes.extend_from_slice(&sector[..PAYLOAD]);
             intact &= sector[PAYLOAD..] == *self.as_bytes();
         }

@@ -113,7 +113,7 @@ mod tests {
                 free_at = now + save.capture + save.write;
                 budget.begin_capture(now);
                 budget.end_capture(now + save.capture);
-                budget.measure(Some(save.bytes).filter(|_| !save.fails));
+                budget.measure((!save.fails).then_some(save.bytes));
                 budget.charge(free_at);
             }
             is_allowed

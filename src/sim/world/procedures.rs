@@ -296,7 +296,7 @@ impl Target {
     /// Makes one of the next steps fail, or none.
     fn doom(&self, world: &mut World, is_doomed: bool) {
         let (part, steps) = (world.chance.below(3), world.chance.below(8));
-        let steps = |own| Some(steps).filter(|_| is_doomed && part == own);
+        let steps = |own| (is_doomed && part == own).then_some(steps);
         self.disk.0.borrow_mut().fails_after = steps(0);
         self.data.fail_after(steps(1).map(|steps| steps / 2));
         self.states.iter().for_each(|state| state.fail_after(steps(2)));

@@ -88,8 +88,8 @@ fn judge(args: &CheckCapturesArgs) -> Result<ExitCode, String> {
     }
     let text = if args.json { report.json(&files) } else { report.text(&files) };
     super::print(&text)?;
-    talk.finish();
-    Ok(match (report.is_fine(), talk.failed || report.packets == 0) {
+    let has_failed = talk.finish() != ExitCode::SUCCESS;
+    Ok(match (report.is_fine(), has_failed || report.packets == 0) {
         (false, _) => ExitCode::FAILURE,
         (true, true) => ExitCode::from(UNKNOWN),
         (true, false) => ExitCode::SUCCESS,

@@ -97,11 +97,8 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
     let (text, summary) = flow(inputs, &options, &mut talk);
     match args.output.path {
         None => super::print(&text)?,
-        Some(path) => {
-            std::fs::write(&path, &text).map_err(|error| format!("{}: {error}", path.display()))?;
-            ExitCode::SUCCESS
-        }
-    };
+        Some(path) => std::fs::write(&path, &text).map_err(|error| format!("{}: {error}", path.display()))?,
+    }
     say(&told(&summary, filtered));
     Ok(talk.finish())
 }

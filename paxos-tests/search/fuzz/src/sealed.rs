@@ -72,7 +72,7 @@ fn fronted(real: &[u8], bytes: &[u8]) -> Vec<u8> {
 /// Three bytes each are a place and what is changed there.
 fn changed(real: &[u8], bytes: &[u8]) -> Vec<u8> {
     let mut packet = real.to_vec();
-    for change in bytes.chunks_exact(3).take(8) {
+    for change in bytes.as_chunks::<3>().0.iter().take(8) {
         let at = usize::from(u16::from_be_bytes([change[0], change[1]])) % packet.len();
         packet[at] ^= change[2];
     }

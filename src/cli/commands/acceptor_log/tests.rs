@@ -79,7 +79,7 @@ fn damage_and_a_torn_tail_are_findings_with_their_place() {
         "{text}"
     );
     let mut out = Vec::new();
-    verify(directory.path(), true, &mut out).expect("readable");
+    _ = verify(directory.path(), true, &mut out).expect("readable");
     let object: Value = serde_json::from_slice(&out).expect("an object");
     assert_eq!((&object["findings"][1]["kind"], &object["problems"]), (&json!("torn-tail"), &json!(0)));
 }

@@ -125,7 +125,7 @@ impl BatchReceiver {
     /// The datagrams of the last read, in order of arrival.
     pub fn datagrams(&self) -> impl Iterator<Item = ReceivedDatagram<'_>> {
         let arrivals = &self.arrivals[..self.count];
-        arrivals.iter().zip(self.reader.buffers().chunks_exact(DATAGRAM_MAX)).map(|(arrival, buffer)| {
+        arrivals.iter().zip(self.reader.buffers().as_chunks::<DATAGRAM_MAX>().0).map(|(arrival, buffer)| {
             ReceivedDatagram {
                 from: arrival.from,
                 bytes: &buffer[..arrival.length],
@@ -144,7 +144,7 @@ impl BatchReceiver {
     #[inline]
     pub fn datagrams_mut(&mut self) -> impl Iterator<Item = Datagram<'_>> {
         let arrivals = &self.arrivals[..self.count];
-        arrivals.iter().zip(self.reader.buffers_mut().chunks_exact_mut(DATAGRAM_MAX)).map(
+        arrivals.iter().zip(self.reader.buffers_mut().as_chunks_mut::<DATAGRAM_MAX>().0).map(
             |(arrival, buffer)| {
                 let whole = if arrival.truncated { arrival.segment } else { arrival.length };
                 Datagram { from: &arrival.from, bytes: &mut buffer[..whole], segment: arrival.segment }

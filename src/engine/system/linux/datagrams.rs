@@ -94,7 +94,7 @@ impl Reader {
     /// that it filled.
     #[inline]
     fn prepare(&mut self) {
-        let buffers = self.buffers.chunks_exact_mut(DATAGRAM_MAX).enumerate();
+        let buffers = self.buffers.as_chunks_mut::<DATAGRAM_MAX>().0.iter_mut().enumerate();
         for (index, buffer) in buffers.take(std::mem::take(&mut self.stale)) {
             let iovec = &mut self.iovecs[index];
             *iovec = libc::iovec {

@@ -30,7 +30,9 @@ impl Reader {
         _drops: &mut Option<u32>,
     ) -> io::Result<usize> {
         let mut count = 0;
-        for (buffer, record) in self.0.chunks_exact_mut(DATAGRAM_MAX).zip(records).take(limit.datagrams) {
+        for (buffer, record) in
+            self.0.as_chunks_mut::<DATAGRAM_MAX>().0.iter_mut().zip(records).take(limit.datagrams)
+        {
             let (whole, from) = match socket.recv_from(buffer) {
                 Ok(datagram) => datagram,
                 Err(error) if count == 0 => return Err(error),

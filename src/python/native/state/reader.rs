@@ -109,7 +109,7 @@ enum Part<'py> {
 impl Builder<'_> {
     /// Takes names and values in turn. Returns false if the names are not the `fields`.
     fn assign(&self, record: &Object<'_>, parts: &[Object<'_>]) -> PyResult<bool> {
-        let pairs = self.fields.iter().zip(parts.chunks_exact(2));
+        let pairs = self.fields.iter().zip(parts.as_chunks::<2>().0);
         if self.fields.is_empty()
             || parts.len() != 2 * self.fields.len()
             || !pairs.clone().all(|(field, pair)| field.eq(&pair[0]).unwrap_or(false))

@@ -186,7 +186,7 @@ impl Rig {
             self.ended = true;
             client.end();
         } else if !self.ended {
-            let line = [b'x'; 63].into_iter().chain([b'\n']);
+            let line = [b'x'; 63].into_iter().chain(*b"\n");
             let bytes: Vec<u8> =
                 line.cycle().skip(usize::from(choice % 64)).take(2 * usize::from(choice)).collect();
             let taken = client.offer(&bytes);

@@ -54,7 +54,7 @@ impl SourceChoice {
         } else if now >= self.frontier.get_or_insert((frontier, now)).1 + STUCK {
             self.remote_until = now + 4 * STUCK;
         }
-        Some(*local).filter(|_| now >= self.remote_until)
+        (now >= self.remote_until).then_some(*local)
     }
 }
 
