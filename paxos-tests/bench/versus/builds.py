@@ -95,7 +95,7 @@ def build(source: Source, needs: Collection[str]) -> Build:
     # The loads run copies, so that another build in this checkout does not change them.
     for name in {"paxos", MODULE} & {"paxos", *needs}:
         (programs / name).unlink(missing_ok=True)
-        shutil.copy(files[name], programs / name)
+        shutil.copy(last_named(name, files), programs / name)
     for name in sorted(DRIVERS.keys() & needs):
         compile_driver(programs / name, tree, files)
     if MEMBER in needs:
@@ -146,13 +146,10 @@ def export(commit: str) -> Path:
 
 def copy_dependencies(destination: Path) -> None:
     """Starts from the latest release build, without our own crates. Cargo rebuilds what does not fit."""
-    builds = [*CACHE.glob("*/target/release/deps"), *ROOT.glob("target/release/deps")]
+    builds = [*CACHE.glob("*/target/release/build"), *ROOT.glob("target/release/build")]
     if builds:
-        latest = max(builds, key=lambda path: path.stat().st_mtime).parent
-        for part in ".fingerprint", "build", "deps":
-            if (latest / part).exists():
-                ours = shutil.ignore_patterns("paxos*", "libpaxos*", "wire-*", "libwire*")
-                shutil.copytree(latest / part, destination / part, ignore=ours)
+        latest = max(builds, key=lambda path: path.stat().st_mtime)
+        shutil.copytree(latest, destination / "build", ignore=shutil.ignore_patterns("paxos*", "wire"))
 
 
 def without_link_time_optimization(manifest: str) -> str:
@@ -160,8 +157,8 @@ def without_link_time_optimization(manifest: str) -> str:
     return re.sub(r'(?m)^(\[profile\.release]\n)lto = "(fat|thin)"\n(codegen-units = .*\n)?', r"\1", manifest)
 
 
-def run_cargo(tree: Path, with_python: bool) -> dict[str, Path]:
-    """Returns the files that Cargo has made, by their names without hashes."""
+def run_cargo(tree: Path, with_python: bool) -> list[Path]:
+    """Returns the files that Cargo has made. Of two copies of a crate, the optimized one comes last."""
     command = ["cargo", "build", "--release", "--locked", "--target-dir", "target"]
     # Other packages would give the dependencies other features, so the loads choose only the targets.
     command += ["-p", "paxos", "-p", "paxos-python", "--bin", "paxos", *(["--lib"] if with_python else [])]
@@ -170,16 +167,21 @@ def run_cargo(tree: Path, with_python: bool) -> dict[str, Path]:
     artifacts = [one for one in map(json.loads, output.splitlines()) if one["reason"] == "compiler-artifact"]
     # Macros may have a copy of a crate for themselves, which is not optimized.
     artifacts.sort(key=lambda artifact: artifact["profile"]["opt_level"])
-    paths = [Path(name) for artifact in artifacts for name in artifact["filenames"]]
-    return {re.sub(r"-[0-9a-f]{16}\b", "", path.name): path for path in paths}
+    return [Path(name) for artifact in artifacts for name in artifact["filenames"]]
 
 
-def compile_driver(program: Path, tree: Path, files: dict[str, Path]) -> None:
+def last_named(name: str, files: list[Path]) -> Path:
+    """Ignores the hash that Cargo adds to a name."""
+    return {re.sub(r"-[0-9a-f]{16}\b", "", path.name): path for path in files}[name]
+
+
+def compile_driver(program: Path, tree: Path, files: list[Path]) -> None:
     """Calls rustc itself. Cargo would need a change to the manifest, or would compile the library again."""
     driver = DRIVERS[program.name]
-    libraries = {crate: files[f"lib{crate}.rlib"] for crate in driver.crates}
+    libraries = {crate: last_named(f"lib{crate}.rlib", files) for crate in driver.crates}
     command = ["rustc", "--edition=2024", "-Copt-level=3", "-Cstrip=debuginfo", "-o", str(program)]
-    command += [f"-Ldependency={tree}/target/release/deps", str(driver.sources[0])]
+    command += [f"-Ldependency={directory}" for directory in sorted({path.parent for path in files})]
+    command.append(str(driver.sources[0]))
     command += [f"--extern={crate}={path}" for crate, path in libraries.items()]
     texts = [path.read_text() for path in driver.sources]
     times = [path.stat().st_mtime_ns for path in libraries.values()]
