@@ -8,8 +8,8 @@ use rustix::event::{PollFd, PollFlags};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{TcpListener, TcpStream};
 use std::ops::Range;
+use std::thread;
 use std::time::Duration;
-use std::{mem, thread};
 
 const READ_SIZE: usize = 256 << 10;
 
@@ -65,7 +65,7 @@ impl Link {
     pub fn queue(&mut self, message: &Message<Command>) -> Result<()> {
         let start = self.output.len();
         self.output.extend([0; 4]);
-        self.output = postcard::to_io(message, mem::take(&mut self.output))?;
+        postcard::to_extend(message, &mut self.output)?;
         if member::FEATURES.is_checked {
             let proof = crate::front::proof(&self.output[start + 4..]);
             self.output.extend(proof);

@@ -31,7 +31,7 @@ impl Log {
 
     fn record(&self, change: &impl Serialize) -> StorageResult<()> {
         if let Some(unsynced) = &self.unsynced {
-            postcard::to_io(change, &mut *unsynced.borrow_mut())?;
+            postcard::to_extend(change, &mut *unsynced.borrow_mut())?;
         }
         Ok(())
     }

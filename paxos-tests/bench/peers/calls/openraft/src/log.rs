@@ -59,8 +59,8 @@ fn write_all(mut file: LogFile, writes: &mpsc::Receiver<Write>) -> anyhow::Resul
         bytes.clear();
         for write in &group {
             match write {
-                Write::Entries(entries, _) => postcard::to_io(entries, &mut bytes)?,
-                Write::Vote(vote, _) => postcard::to_io(vote, &mut bytes)?,
+                Write::Entries(entries, _) => postcard::to_extend(entries, &mut bytes)?,
+                Write::Vote(vote, _) => postcard::to_extend(vote, &mut bytes)?,
             };
         }
         file.append(&bytes)?;

@@ -130,7 +130,7 @@ fn write(
     let (submitted, mut pending) = mpsc::unbounded_channel();
     tokio::spawn(async move {
         while let Some(batch) = batches.next().await {
-            let _ = submitted.send(raft.client_write_many(batch).await);
+            let _ = submitted.send(raft.client_write_many(batch, Default::default()).await);
         }
     });
     let results = stream::poll_fn(move |context| pending.poll_recv(context)).try_flatten();

@@ -11,13 +11,14 @@ use member::{Machine, Setup};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, VoteRequest,
-    VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse,
 };
 use openraft::type_config::alias::{SnapshotOf, VoteOf};
 use openraft::{EmptyNode, RaftNetworkFactory, RaftNetworkV2, Snapshot};
+use postcard::ser_flavors::Flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use std::convert::Infallible;
 use std::io;
 use std::marker::PhantomData;
 use std::net::SocketAddr;
@@ -58,16 +59,13 @@ impl RaftNetworkV2<Types> for Peer {
         &'s mut self,
         input: S,
         _: RPCOption,
-    ) -> BoxFuture<
-        's,
-        Result<BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>, RPCError<Types>>,
-    >
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<Types>, RPCError<Types>>>, RPCError<Types>>>
     where
         S: Stream<Item = AppendEntriesRequest<Types>> + Send + Unpin + 'static,
     {
         Box::pin(async move {
             let responses = exchange(self.0, Purpose::AppendStream, input).await.map_err(unreachable)?;
-            Ok(responses.map_err(unreachable).boxed())
+            Ok(responses.map_ok(from_wire).map_err(unreachable).boxed())
         })
     }
 
@@ -75,8 +73,8 @@ impl RaftNetworkV2<Types> for Peer {
         &mut self,
         request: AppendEntriesRequest<Types>,
         _: RPCOption,
-    ) -> Result<AppendEntriesResponse<Types>, RPCError<Types>> {
-        ask(self.0, Purpose::Append, request).await.map_err(unreachable)
+    ) -> Result<AppendResult<Types>, RPCError<Types>> {
+        ask(self.0, Purpose::Append, request).await.map(from_wire).map_err(unreachable)
     }
 
     async fn vote(
@@ -97,6 +95,15 @@ impl RaftNetworkV2<Types> for Peer {
         let request = (vote, snapshot.meta, snapshot.snapshot);
         Ok(ask(self.0, Purpose::Snapshot, request).await.map_err(unreachable)?)
     }
+}
+
+/// The form with serde lacks the hint of a conflict, which only shortens a follower's repair.
+fn to_wire(result: AppendResult<Types>) -> StreamAppendResult<Types> {
+    result.map_err(Into::into)
+}
+
+fn from_wire(result: StreamAppendResult<Types>) -> AppendResult<Types> {
+    result.map_err(Into::into)
 }
 
 fn unreachable(error: io::Error) -> RPCError<Types> {
@@ -144,10 +151,12 @@ async fn answer(mut socket: TcpStream, raft: Raft) -> Result<()> {
     let purpose = PURPOSES[usize::from(socket.read_u8().await?)];
     let (input, output) = socket.into_split();
     match purpose {
-        Purpose::AppendStream => respond(output, raft.stream_append(requests(input)).err_into()).await,
+        Purpose::AppendStream => {
+            respond(output, raft.stream_append(requests(input)).map_ok(to_wire).err_into()).await
+        }
         Purpose::Write => respond(output, crate::write(raft, requests(input))).await,
         Purpose::Append => {
-            let response = raft.append_entries(only_request(input).await?).await?;
+            let response = to_wire(raft.append_entries(only_request(input).await?).await?);
             respond(output, stream::iter([Ok(response)])).await
         }
         Purpose::Vote => {
@@ -196,9 +205,31 @@ impl<T: Serialize> Encoder<T> for Codec<T> {
     fn encode(&mut self, message: T, output: &mut BytesMut) -> io::Result<()> {
         let start = output.len();
         output.put_u32(0);
-        postcard::to_io(&message, output.writer()).map_err(io::Error::other)?;
+        postcard::serialize_with_flavor(&message, Appender(output)).map_err(io::Error::other)?;
         let length = u32::try_from(output.len() - start - 4).map_err(io::Error::other)?;
         output[start..start + 4].copy_from_slice(&length.to_le_bytes());
+        Ok(())
+    }
+}
+
+/// Copies whole slices, where `postcard::to_extend` would fill a `BytesMut` byte by byte.
+struct Appender<'a>(&'a mut BytesMut);
+
+impl Flavor for Appender<'_> {
+    type Output = ();
+    type PushError = Infallible;
+    type FinalizeError = Infallible;
+
+    fn try_push(&mut self, byte: u8) -> Result<(), Infallible> {
+        self.try_extend(&[byte])
+    }
+
+    fn try_extend(&mut self, bytes: &[u8]) -> Result<(), Infallible> {
+        self.0.extend_from_slice(bytes);
+        Ok(())
+    }
+
+    fn finalize(self) -> Result<(), Infallible> {
         Ok(())
     }
 }
