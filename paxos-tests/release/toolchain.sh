@@ -13,9 +13,11 @@ install_tools() {
 # use_rust_for TARGET: makes cargo build quickly for that target, with another Rust if this one lacks its library.
 use_rust_for() {
     if [[ ! -d $(rustc --print target-libdir --target "$1") ]]; then
-        install_tools "$cross/rust" --no-deps \
-            {rust,rust-std-{x86_64-unknown-linux-gnu,aarch64-unknown-linux-gnu,aarch64-apple-darwin}}=1.94.0
-        PATH=$cross/rust/bin:$PATH
+        local version
+        version=$(sed -n 's/^rust-version = "\(.*\)"$/\1/p' "$suite/../Cargo.toml")
+        install_tools "$cross/rust-$version" --no-deps \
+            {rust,rust-std-{x86_64-unknown-linux-gnu,aarch64-unknown-linux-gnu,aarch64-apple-darwin}}="$version"
+        PATH=$cross/rust-$version/bin:$PATH
     fi
     export CARGO_BUILD_TARGET=$1 CARGO_TARGET_DIR=$cross/build CARGO_PROFILE_DEV_OPT_LEVEL=0 CARGO_PROFILE_DEV_DEBUG=0 CFLAGS=-O0
 }
