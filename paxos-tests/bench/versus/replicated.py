@@ -22,8 +22,9 @@ from .members import Members
 from .peer_loads import WARM_UP, PeerLoad, Shape
 from .schedule import Round, Site, Steps, in_steps
 
-# With the defaults, a short run would only measure fresh memory, and never trim. TCP has the same MTU.
-SHORT_LOG = {"keep": "64MiB", "cache": "16MiB", "mtu": "1500"}
+# With the defaults, a short run would only measure fresh memory, and never trim. A smaller `keep` would
+# shorten the batches of the defaults. TCP has the same MTU.
+SHORT_LOG = {"keep": "140MiB", "cache": "16MiB", "mtu": "1500"}
 SYNC, BYTES_PER_SECOND, ONE_WAY_MICROS = 0.001, 250e6, 100  # The simulated disks, and their network.
 SPIN, SLOW_SYNC = 0.0003, 0.02
 
@@ -157,7 +158,7 @@ def on_loopback(site: Site, build: Build, is_durable: bool, *variables: str) -> 
     ):
         port, groups = next(ports), ("clients", "proposers", "acceptors", "learners")
         lines = [f"{group} 239.0.0.1 {at}" for at, group in enumerate(groups, port)]
-        lines += ["cluster calls", "heartbeat 100ms", "suspect 500ms", "keep 64MiB", "key none"]
+        lines += ["cluster calls", "heartbeat 100ms", "suspect 500ms", f"keep {SHORT_LOG['keep']}", "key none"]
         lines.append("data data-%i\n" if is_durable else "data none\n")
         Path(path, "paxos.conf").write_text("\n".join(lines))
         setup = {"directory": path, "is_durable": is_durable, "port": port}
