@@ -158,7 +158,8 @@ def on_loopback(site: Site, build: Build, is_durable: bool, *variables: str) -> 
     ):
         port, groups = next(ports), ("clients", "proposers", "acceptors", "learners")
         lines = [f"{group} 239.0.0.1 {at}" for at, group in enumerate(groups, port)]
-        lines += ["cluster calls", "heartbeat 100ms", "suspect 500ms", f"keep {SHORT_LOG['keep']}", "key none"]
+        lines += ["cluster calls", "heartbeat 100ms", "suspect 500ms", "key none"]
+        lines.append(f"keep {SHORT_LOG['keep']}")
         lines.append("data data-%i\n" if is_durable else "data none\n")
         Path(path, "paxos.conf").write_text("\n".join(lines))
         setup = {"directory": path, "is_durable": is_durable, "port": port}
