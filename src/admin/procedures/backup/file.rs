@@ -219,7 +219,9 @@ pub struct StateReader<R> {
 impl<R: Read> BackupReader<R> {
     pub fn new(mut from: R) -> io::Result<BackupReader<R>> {
         if read_record::<[u8; 16]>(&mut from)? != MAGIC {
-            return Err(invalid("this file is not a backup, or a later release wrote it"));
+            return Err(invalid(
+                "this file is not a backup, is still compressed, or is from a later release",
+            ));
         }
         let (offset, body) = (MAGIC.len() as u64, Vec::new());
         Ok(BackupReader {
