@@ -74,6 +74,19 @@ fn a_canary_that_has_rewritten_commands_stops_before_it_is_ready() {
     }
 }
 
+/// The backup is learner 60, and hears only the canary at first. The checker refuses an offer of rewritten commands.
+#[test]
+fn a_backup_takes_no_state_of_a_canary_before_its_comparison() {
+    meets("offer deferred", |_| {
+        format!(
+            "{}; crash replica 3; {CALLS}; {CHANGE}; hold comparison from learners; \
+             hold all from learner 1 to learner 60; hold all from learner 2 to learner 60; revive replica 3; \
+             pass 100ms; a backup begins; pass 400ms; release; back up; {READY}",
+            service(0, THREE, 3)
+        )
+    });
+}
+
 /// With one peer there is no majority that could stop the canary.
 #[test]
 fn a_disputed_canary_does_not_spoil_its_rollback() {

@@ -4,6 +4,7 @@ mod claims;
 mod restores;
 
 use super::World;
+use super::backup::Transfers;
 use super::evolution::Evolution;
 use crate::check::Checked;
 use crate::failure::{Failure, hold};
@@ -16,7 +17,6 @@ use paxos_admin::procedures::archive::{
     ArchiveFile, ArchiveSource, Archiver, ArchiverAction, ArchiverOptions, ArchiverWarning, Flaw, Intervals,
     Now, Retention, Timestamp,
 };
-use paxos_admin::procedures::backup::{TransferEvent, TransferId};
 use paxos_core::limits::MS;
 use paxos_core::node::HostedRole;
 use paxos_core::protocol::{Nanos, Stop};
@@ -76,8 +76,7 @@ pub(super) struct ArchiveHost {
 
 struct RunningArchiver {
     core: Archiver<SimulatedDirectory, SimulatedDirectory>,
-    /// What transfers will bring, and when.
-    events: Vec<(Nanos, TransferId, TransferEvent)>,
+    transfers: Transfers,
     needs_pass: bool,
     has_died: bool,
 }
@@ -177,7 +176,7 @@ impl World {
             return;
         };
         let (now, mut has_deleted) = (self.archiver_time(), false);
-        for (_, transfer, event) in archiver.events.extract_if(.., |(at, ..)| *at <= self.now) {
+        for (_, transfer, event) in self.due_events(&mut archiver.transfers, &mut true) {
             archiver.core.transferred(now, transfer, event);
         }
         while !archiver.needs_pass {
@@ -185,11 +184,10 @@ impl World {
             let Some(action) = action.unwrap_or_else(|end| panic!("the archiver ends: {end}")) else { break };
             match action {
                 ArchiverAction::Fetch { transfer, peer } => {
-                    let events = self.transfer(peer, &mut true);
-                    archiver.events.extend(events.into_iter().map(|(at, event)| (at, transfer, event)));
+                    self.request_state(&mut archiver.transfers, (transfer, peer), &mut true)
                 }
-                ArchiverAction::Cancel(over) => archiver.events.retain(|(_, transfer, _)| *transfer != over),
-                ArchiverAction::CancelAll => archiver.events.clear(),
+                ArchiverAction::Cancel(over) => archiver.transfers.cancel(over),
+                ArchiverAction::CancelAll => archiver.transfers = Transfers::default(),
                 ArchiverAction::Reopen => archiver.needs_pass = true,
                 ArchiverAction::Warn(ArchiverWarning::Unwritable(_)) if self.backups.archive.is_doomed => {
                     (archiver.needs_pass, archiver.has_died) = (true, true);
@@ -261,8 +259,12 @@ impl World {
             world.add_role(start, process, (Role::Learner, ARCHIVER_ID), learner).program = Program::Backup;
             Ok(())
         })?;
-        self.backups.archive.running =
-            Some(RunningArchiver { core, events: Vec::new(), needs_pass: false, has_died: false });
+        self.backups.archive.running = Some(RunningArchiver {
+            core,
+            transfers: Transfers::default(),
+            needs_pass: false,
+            has_died: false,
+        });
         self.wake(start, self.now);
         Ok(())
     }

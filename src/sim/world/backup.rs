@@ -49,14 +49,29 @@ pub(crate) struct Backups {
 
 struct RunningBackup {
     core: Backup<Output>,
-    /// What transfers will bring, and when.
-    events: Vec<(Nanos, TransferId, TransferEvent)>,
+    transfers: Transfers,
     /// So many commands were acknowledged when it began.
     visible: usize,
     is_overtaken: bool,
     /// One transfer may break. More would leave no replica that counts as healthy.
     may_break: bool,
     outcome: Option<Result<Contents, BackupError>>,
+}
+
+/// The requests of a backup or an archiver for states.
+#[derive(Default)]
+pub(super) struct Transfers {
+    /// The peers that have deferred their offers.
+    deferred: Vec<(TransferId, SocketAddr)>,
+    /// What the other transfers will bring, and when.
+    events: Vec<(Nanos, TransferId, TransferEvent)>,
+}
+
+impl Transfers {
+    pub fn cancel(&mut self, over: TransferId) {
+        self.deferred.retain(|(transfer, _)| *transfer != over);
+        self.events.retain(|(_, transfer, _)| *transfer != over);
+    }
 }
 
 struct Output {
@@ -92,7 +107,7 @@ impl World {
         let output = Output { bytes: Vec::new(), is_pipe: self.chance.once_in(3) };
         self.backups.running = Some(RunningBackup {
             core: Backup::new(self.backup_options(), output).expect("memory has room"),
-            events: Vec::new(),
+            transfers: Transfers::default(),
             visible: self.service.model.visible,
             is_overtaken: false,
             may_break: true,
@@ -198,16 +213,15 @@ impl World {
         process: &mut Process,
     ) -> Result<Option<Contents>, BackupError> {
         let local = process.clock.local(self.now);
-        for (_, transfer, event) in backup.events.extract_if(.., |(at, ..)| *at <= self.now) {
+        for (_, transfer, event) in self.due_events(&mut backup.transfers, &mut backup.may_break) {
             backup.core.transferred(local, transfer, event)?;
         }
         while let Some(action) = backup.core.poll(local, learner_of(&mut process.node))? {
             match action {
                 Action::Fetch { transfer, peer } => {
-                    let events = self.transfer(peer, &mut backup.may_break);
-                    backup.events.extend(events.into_iter().map(|(at, event)| (at, transfer, event)));
+                    self.request_state(&mut backup.transfers, (transfer, peer), &mut backup.may_break)
                 }
-                Action::Cancel(over) => backup.events.retain(|(_, transfer, _)| *transfer != over),
+                Action::Cancel(over) => backup.transfers.cancel(over),
                 Action::Warn(Warning::Undecided(instances)) => {
                     self.note("backup without a leader", instances);
                     backup.visible *= usize::from(instances == 0);
@@ -219,8 +233,34 @@ impl World {
         Ok(None)
     }
 
+    pub(super) fn request_state(
+        &mut self,
+        transfers: &mut Transfers,
+        (id, peer): (TransferId, SocketAddr),
+        may_break: &mut bool,
+    ) {
+        if self.defers_offer_at(peer) {
+            transfers.deferred.push((id, peer));
+        } else {
+            let events = self.transfer(peer, may_break);
+            transfers.events.extend(events.into_iter().map(|(at, event)| (at, id, event)));
+        }
+    }
+
+    /// Repeats the deferred requests, and takes the events that are due.
+    pub(super) fn due_events(
+        &mut self,
+        transfers: &mut Transfers,
+        may_break: &mut bool,
+    ) -> Vec<(Nanos, TransferId, TransferEvent)> {
+        for request in core::mem::take(&mut transfers.deferred) {
+            self.request_state(transfers, request, may_break);
+        }
+        transfers.events.extract_if(.., |(at, ..)| *at <= self.now).collect()
+    }
+
     /// What comes of asking a peer, and when. Some transfers are slow enough for replicas to save meanwhile.
-    pub(super) fn transfer(&mut self, peer: SocketAddr, may_break: &mut bool) -> Vec<(Nanos, TransferEvent)> {
+    fn transfer(&mut self, peer: SocketAddr, may_break: &mut bool) -> Vec<(Nanos, TransferEvent)> {
         let Some((position, image)) = self.offer_at(peer) else {
             return vec![(self.now, TransferEvent::Nothing)];
         };

@@ -113,6 +113,16 @@ impl World {
         }
     }
 
+    /// A replica that has never been ready gives no peer or backup the commands that it has rewritten.
+    pub(super) fn check_offered_work(&self, replica: &ReplicaHost) {
+        let is_right = replica.live.0.machine.rewritten == 0 || self.service.evolution.may_rewrite;
+        assert!(
+            is_right || replica.deploy.was_ready,
+            "replica {} offers commands that it has rewritten",
+            replica.id
+        );
+    }
+
     /// Invariant 38 for a replica that has crashed. The state of a user's state machine may be large.
     pub(super) fn check_saves(&mut self, replica: &ReplicaHost) {
         let (id, record, disk) = (replica.id, &replica.deploy, &self.service.disks[&replica.id]);
