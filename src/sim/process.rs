@@ -109,8 +109,11 @@ pub struct RoleState {
     pub end_request: EndRequest,
     /// It has taken a turn that the checker has not seen yet.
     pub is_unchecked: bool,
-    /// An acceptor has become a member in that turn, or has batches in its open frame.
+    /// An acceptor has become a member, and the checker has not seen that yet.
     pub admitted: Option<MembershipOrigin>,
+    /// The checker knows it as a new member, but has yet to look at what it holds.
+    pub is_unaudited: bool,
+    /// An acceptor has batches in its open frame.
     pub has_accepted: bool,
     /// A proposer: the ballot of its last phase 1a.
     pub campaign: Ballot,
@@ -323,6 +326,7 @@ impl RoleState {
             end_request: EndRequest::default(),
             is_unchecked: false,
             admitted: None,
+            is_unaudited: false,
             has_accepted: false,
             campaign: Ballot::ZERO,
             evidence: Evidence::new(&setup.acceptors),

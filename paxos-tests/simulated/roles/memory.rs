@@ -334,6 +334,16 @@ fn an_acceptor_whose_life_is_over_is_not_whole_before_it_hears_that() {
          acceptor 1 is cut off; client 2 submits 9 values; expect all delivered within 20s");
 }
 
+/// Acceptor 3 writes without a pause for all of its second life, which still ends the first.
+#[test]
+fn a_former_disk_returns_after_a_life_that_was_always_writing() {
+    run("within what is claimed; 3 durable acceptors; 1 proposer; 1 learner; client 1 submits 9 values; \
+         expect all delivered within 5s; disk of acceptor 3 takes 20ms; client 2 submits 900 values at 1000/s; \
+         restart acceptor 3 without its disk; pass 500ms; acceptor 3 hears nothing; \
+         restart acceptor 3 with its former disk; pass 1s; heal; expect all delivered within 20s; \
+         expect acceptors whole within 20s");
+}
+
 /// Acceptor 2 hears of the new log late, and writes without a pause until acceptor 1 has voted.
 #[test]
 fn a_founder_that_is_busy_writing_does_not_count_as_lost() {

@@ -197,10 +197,10 @@ impl Checker {
         self.current().epochs.of(epoch)
     }
 
-    /// An acceptor has become a member in this turn.
+    /// An acceptor has become a member.
     ///
     /// # Errors
-    /// When it had no right to, or has forgotten something.
+    /// When it had no right to.
     pub fn admit(&mut self, role: RoleView<'_>, how: MembershipOrigin) -> Checked {
         let Some(acceptor) = role.member().filter(|_| !self.suspended) else { return Ok(()) };
         let at = self.place(acceptor.log_id());
@@ -211,8 +211,7 @@ impl Checker {
             && self.logs[at].founders.contains(&acceptor.life());
         let how = if is_founder { MembershipOrigin::Founded } else { how };
         let record = self.logs[at].records.entry(acceptors::node_of(role.me, acceptor)).or_default();
-        record.admit(role.me, acceptor, (how, role.life), role.evidence.of(acceptor.promised().epoch()))?;
-        self.audit(role)
+        record.admit(role.me, acceptor, (how, role.life), role.evidence.of(acceptor.promised().epoch()))
     }
 
     /// Looks at more of a process than each turn can afford.

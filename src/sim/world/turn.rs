@@ -218,6 +218,10 @@ impl World {
         self.note_submissions(process);
         for role in READ_ORDER {
             let is_writing = role == Role::Acceptor && process.is_acceptor_ahead();
+            if role == Role::Acceptor && !process.io.host.is_copy {
+                let checked = self.check_admission(process);
+                self.found(checked)?;
+            }
             if let Some(acceptor) = process.role(role).filter(|_| is_writing && !process.io.host.is_other) {
                 self.account_founder(acceptor)?;
             }
@@ -241,20 +245,29 @@ impl World {
         Ok(())
     }
 
+    /// Shows the checker a new member as soon as its disk names it. It may vote from then on, and a busy one may die
+    /// before its writes ever pause.
+    fn check_admission(&mut self, process: &mut Process) -> Checked {
+        let Some(acceptor) = process.role(Role::Acceptor) else { return Ok(()) };
+        let Some(how) = acceptor.admitted.filter(|_| acceptor.driver.out.is_membership_durable()) else {
+            return Ok(());
+        };
+        let disk = process.io.host.disk(acceptor.me.id);
+        self.check_founding(acceptor.me, disk, how, acceptor.driver.out.log_id())?;
+        self.checker.admit(acceptor, how)?;
+        let state = process.io.state(Role::Acceptor);
+        (state.admitted, state.is_unaudited) = (None, true);
+        Ok(())
+    }
+
     fn check_role(&mut self, process: &mut Process, role: Role) -> Checked {
         let drops = process.node.inbox_drops(role);
         let state = process.io.state(role);
         state.is_unchecked = false;
         self.counts.overflowed += u64::from(drops - core::mem::replace(&mut state.inbox_drops, drops));
-        if let Some(how) = state.admitted.take() {
-            let acceptor = process.role(role).expect("it has acted");
-            self.check_founding(
-                acceptor.me,
-                process.io.host.disk(acceptor.me.id),
-                how,
-                acceptor.driver.out.log_id(),
-            )?;
-            self.checker.admit(acceptor, how)?;
+        if core::mem::take(&mut state.is_unaudited) {
+            let acceptor = process.role(role).filter(|acceptor| acceptor.member().is_some());
+            acceptor.map_or(Ok(()), |acceptor| self.checker.audit(acceptor))?;
         }
         let on_disk = process.node.journal().map(|journal| journal.volume());
         let out = &process.node.driver(role).expect("it has acted").out;
