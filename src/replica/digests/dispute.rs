@@ -69,7 +69,7 @@ mod tests {
     }
 
     fn hear(digests: &mut Digests, now: Nanos, (id, instance, digest): (u16, u64, u64)) {
-        let peer = PeerReplica { id, older_start: (id < ME).then_some(id.into()) };
+        let peer = PeerReplica { id, incarnation: id.into(), is_older: id < ME };
         let digest = StateDigest { after: field(at(instance)), digest: digest.into() };
         digests.hears_digests(now, peer, [digest].into_iter());
     }
