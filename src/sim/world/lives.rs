@@ -172,13 +172,7 @@ impl World {
         self.account_memory(role)
     }
 
-    /// A founder has a memory once its disk names the log, even if it writes without a pause from then on.
-    pub(super) fn account_founder(&mut self, role: RoleView<'_>) -> Checked {
-        let is_known = !self.budget.has_begun() && role.driver.out.is_membership_durable();
-        if is_known { self.account_memory(role) } else { Ok(()) }
-    }
-
-    fn account_memory(&mut self, role: RoleView<'_>) -> Checked {
+    pub(super) fn account_memory(&mut self, role: RoleView<'_>) -> Checked {
         let (Actor::Acceptor(acceptor), Some(at)) = (role.actor, self.acceptor_at(role.me)) else {
             return Ok(());
         };

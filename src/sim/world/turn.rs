@@ -216,15 +216,9 @@ impl World {
     fn check_roles(&mut self, process: &mut Process) -> Checked {
         process.io.verdict.clone()?;
         self.note_submissions(process);
+        self.check_membership(process)?;
         for role in READ_ORDER {
             let is_writing = role == Role::Acceptor && process.is_acceptor_ahead();
-            if role == Role::Acceptor && !process.io.host.is_copy {
-                let checked = self.check_admission(process);
-                self.found(checked)?;
-            }
-            if let Some(acceptor) = process.role(role).filter(|_| is_writing && !process.io.host.is_other) {
-                self.account_founder(acceptor)?;
-            }
             if process.io.role(role).is_some_and(|state| state.is_unchecked)
                 && !is_writing
                 && !process.io.host.is_copy
@@ -245,13 +239,24 @@ impl World {
         Ok(())
     }
 
-    /// Shows the checker a new member as soon as its disk names it. It may vote from then on, and a busy one may die
-    /// before its writes ever pause.
+    /// Takes note of a member as soon as its disk names it. It may vote from then on, and a busy one may die before its
+    /// writes ever pause.
+    fn check_membership(&mut self, process: &mut Process) -> Checked {
+        if !process.role(Role::Acceptor).is_some_and(|role| role.driver.out.is_membership_durable()) {
+            return Ok(());
+        }
+        if !process.io.host.is_copy {
+            let checked = self.check_admission(process);
+            self.found(checked)?;
+        }
+        let is_founder = !self.budget.has_begun() && !process.io.host.is_other;
+        let busy_founder = process.role(Role::Acceptor).filter(|_| is_founder && process.is_acceptor_ahead());
+        busy_founder.map_or(Ok(()), |acceptor| self.account_memory(acceptor))
+    }
+
     fn check_admission(&mut self, process: &mut Process) -> Checked {
         let Some(acceptor) = process.role(Role::Acceptor) else { return Ok(()) };
-        let Some(how) = acceptor.admitted.filter(|_| acceptor.driver.out.is_membership_durable()) else {
-            return Ok(());
-        };
+        let Some(how) = acceptor.admitted else { return Ok(()) };
         let disk = process.io.host.disk(acceptor.me.id);
         self.check_founding(acceptor.me, disk, how, acceptor.driver.out.log_id())?;
         self.checker.admit(acceptor, how)?;
