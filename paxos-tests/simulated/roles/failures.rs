@@ -84,6 +84,24 @@ fn a_replica_that_has_saved_a_void_command_stops_and_rejoins_without_its_state()
     assert!(has_halted.get());
 }
 
+/// Replica 1 undoes the second failure from its copy, and dies before it saves. Its older snapshot is the only sound one.
+#[test]
+fn a_saved_void_command_releases_no_log_when_its_replica_restarts() {
+    let script = |_| {
+        format!(
+            "suspicion after 400ms; acceptors keep 1024 KiB; checkpoints every 32 instances; 3 durable acceptors; \
+             1 proposer; commands may fail until a release applies them; 2 replicas; {OPENING}; \
+             replica 1 gets 1 bad call; {ANSWER}; replica 2 has the fix; restart replica 2; pass 3s; \
+             replica 1 is cut off; the next 1 plain values and ticks fail; client 11 submits 70 values at 500/s; \
+             pass 300ms; replica 2 is cut off; end replica 2; client 12 submits 100 values of 1000 bytes at 500/s; \
+             pass 1s; heal; pass 3s; expect 2 void steps; crash replica 1; \
+             client 11 submits 500 values of 10000 bytes; pass 3s; revive replica 2; pass 3s; \
+             revive replica 1; {ANSWER}"
+        )
+    };
+    sweep_and(1, script, |world| assert_eq!(count(world, "no peer"), 0));
+}
+
 #[test]
 fn a_failure_in_a_dispute_leaves_the_answers_with_the_same_replica() {
     let script = |_| {
