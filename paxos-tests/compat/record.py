@@ -38,6 +38,7 @@ from harness import (
 from service import (
     KINDS,
     LANGUAGES,
+    PaymentService,
     PollService,
     Service,
     TicketService,
@@ -638,6 +639,27 @@ def went_back(build: Path, archive: Path) -> None:
         pack(cluster, archive, "paxos.key", "data-1", "went-back", "state")
 
 
+def failed(build: Path, archive: Path) -> None:
+    """A service with the notes of two failed commands, one before its snapshot and one after it, and an archive."""
+    with Cluster() as cluster:
+        cluster.init(build, 1)
+        cluster.start(build, "node", 1)
+        with mock.patch.dict(os.environ, BROKEN="1"):
+            service = PaymentService(cluster, build, 11)
+        service.expect("pay 1", "1")
+        service.expect("pay 2", "failed")
+        service.expect("pay 3", "4")
+        service.expect("save", "saved")
+        start_archiver(cluster, build)
+        service.expect("pay 4", "failed")
+        service.expect("pay 5", "9")
+        cluster.submit(build, 4, b"last\n")
+        await_archived(cluster, build, b"last\n")
+        cluster.stop(how=signal.SIGKILL)
+        (cluster.path / "replica-11/snapshot.early").unlink(missing_ok=True)
+        pack(cluster, archive, "paxos.key", "data-1", "replica-11", "archive")
+
+
 def all_kinds(build):
     """A capture of the release's example packets, which cover every kind."""
     capture = struct.pack("<IHHIIII", 0xA1B2C3D4, 2, 4, 0, 0, 65535, 101)  # pcap, raw IP
@@ -724,6 +746,7 @@ WRITERS = {
         **{f"early-{language}.json": partial(typed_states, language) for language in LANGUAGES},
     },
     "0.9.0": {"went-back.tar.gz": went_back},
+    "0.10.0": {"failed.tar.gz": failed},
 }
 
 

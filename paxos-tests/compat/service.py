@@ -190,6 +190,14 @@ class PollService(Program):
         self.expect(f"rule {part}", str(2 * part))
 
 
+class PaymentService(Program):
+    """A replica of programs/failing.py, with the library of `build`."""
+
+    def __init__(self, cluster: Cluster, build: Path, number: int) -> None:
+        command = [*cluster.python(build), HERE / "programs/failing.py", "paxos.conf", str(number)]
+        super().__init__(cluster, number, command)
+
+
 def await_early_save(directory: Path) -> None:
     """Waits until a replica that gets no more commands has saved them all early."""
     file = directory / "snapshot.early"

@@ -14,6 +14,7 @@ from service import (
     EVENT_KINDS,
     KINDS,
     LANGUAGES,
+    PaymentService,
     PollService,
     TicketService,
     event_services,
@@ -168,4 +169,27 @@ class ExactCommands(unittest.TestCase):
     @with_fixture("exact", "0.7.0", without=("data-1", "replica-11"))
     def test_an_archive_gives_the_same_state(self, cluster):
         cluster.run(CURRENT, "paxos restore 1 paxos.conf archive --state polls=replica-11")
+        self.continues(cluster)
+
+
+class FailedCommands(unittest.TestCase):
+    """The commands that failed would succeed now, so only their notes in the log keep them void."""
+
+    def continues(self, cluster: Cluster) -> None:
+        cluster.start(CURRENT, "node", 1)
+        service = PaymentService(cluster, CURRENT, 11)
+        service.expect("look", "[1, 3, 5]")
+        service.expect("pay 6", "15")
+
+    @with_fixture("failed", "0.10.0")
+    def test_they_stay_void_after_a_snapshot(self, cluster):
+        self.continues(cluster)
+
+    @with_fixture("failed", "0.10.0", without=("replica-11",))
+    def test_they_stay_void_in_the_log_alone(self, cluster):
+        self.continues(cluster)
+
+    @with_fixture("failed", "0.10.0", without=("data-1", "replica-11"))
+    def test_they_stay_void_in_an_archive(self, cluster):
+        cluster.run(CURRENT, "paxos restore 1 paxos.conf archive --state payments=replica-11")
         self.continues(cluster)
