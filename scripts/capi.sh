@@ -16,8 +16,8 @@ built=${BUILT:-${CARGO_TARGET_DIR:-$root/target}/${profile/#dev/debug}}
 version=$(sed -n '0,/^version = /s/^version = "\(.*\)"/\1/p' "$root/Cargo.toml")
 
 to=${DESTDIR-}$prefix
-install -D -m 755 -- "$built/libpaxos_c.so" "$to/lib/libpaxos.so.0"
-ln -sfn libpaxos.so.0 "$to/lib/libpaxos.so"
+install -D -m 755 -- "$built/libpaxos_c.so" "$to/lib/libpaxos.so.1"
+ln -sfn libpaxos.so.1 "$to/lib/libpaxos.so"
 install -D -m 644 -- "$root/src/capi/paxos.h" "$to/include/paxos.h"
 mkdir -p -- "$to/lib/pkgconfig"
 # The loader searches /usr/lib. It knows /usr/local/lib only after ldconfig, and other places not at all.

@@ -202,12 +202,7 @@ fn turn_cost(count: u64) -> f64 {
 }
 
 fn origin(at: u64) -> ValueOrigin {
-    ValueOrigin {
-        position: Position { log_id: 1, instance: at, index: 0 },
-        client: 1,
-        session: 1,
-        sequence: at,
-    }
+    ValueOrigin { position: Position::new(1, at, 0), client: 1, session: 1, sequence: at }
 }
 
 fn apply(service: &mut Service<Counter>, envelope: Envelope<'_>) {

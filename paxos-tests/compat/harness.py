@@ -119,7 +119,7 @@ def compiled(name: str, build: Path) -> Path:
     """Links a C program with the library of `build`. Programs of other builds may be running."""
     directory = shared_directory("program")
     library = [f"-L{directory}", "-lpaxos", f"-Wl,-rpath,{directory}"]
-    for link in "libpaxos.so", "libpaxos.so.0":
+    for link in "libpaxos.so", "libpaxos.so.0", "libpaxos.so.1":
         (directory / link).symlink_to(build / "libpaxos_c.so")
     headers = source(build) / "src/capi"
     command = ["cc", f"-I{headers}", HERE / f"programs/{name}.c", *library, "-o", directory / name]

@@ -3,7 +3,7 @@
 fn main() {
     let name = match std::env::var("CARGO_CFG_TARGET_OS").as_deref() {
         Ok("macos") => "-install_name,@rpath/libpaxos.0.dylib",
-        _ => "-soname,libpaxos.so.0",
+        _ => "-soname,libpaxos.so.1",
     };
     println!("cargo::rustc-cdylib-link-arg=-Wl,{name}");
     println!("cargo::rerun-if-changed=build.rs");

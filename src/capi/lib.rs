@@ -37,6 +37,9 @@ pub struct paxos_position {
     pub index: u32,
     /// The instance in which the value ends.
     pub instance: u64,
+    /// The digest of the log up to and including that instance, which a learner or replica compares when it
+    /// resumes here. 0: there is none, as below protocol level 7, or in the 16 bytes of an earlier release.
+    pub digest: u64,
 }
 
 /// A value that is decided.
@@ -65,14 +68,14 @@ impl paxos_value {
 }
 
 impl From<Position> for paxos_position {
-    fn from(Position { log_id, instance, index }: Position) -> paxos_position {
-        paxos_position { log_id, index, instance }
+    fn from(Position { log_id, instance, index, digest }: Position) -> paxos_position {
+        paxos_position { log_id, index, instance, digest }
     }
 }
 
 impl From<paxos_position> for Position {
-    fn from(paxos_position { log_id, instance, index }: paxos_position) -> Position {
-        Position { log_id, instance, index }
+    fn from(paxos_position { log_id, instance, index, digest }: paxos_position) -> Position {
+        Position { log_id, instance, index, digest }
     }
 }
 

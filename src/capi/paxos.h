@@ -214,6 +214,9 @@ typedef struct paxos_position {
   uint32_t index;
   // The instance in which the value ends.
   uint64_t instance;
+  // The digest of the log up to and including that instance, which a learner or replica compares when it
+  // resumes here. 0: there is none, as below protocol level 7, or in the 16 bytes of an earlier release.
+  uint64_t digest;
 } paxos_position;
 
 // A value that is decided.

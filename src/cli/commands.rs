@@ -139,7 +139,7 @@ enum PaxosCommand {
     /// continues in the new cluster. Clients, learners and replicas switch automatically. If this command
     /// fails or is killed, run it again.
     Migrate(migrate::MigrateArgs),
-    /// Raise the protocol level of an old log now, instead of before its next value
+    /// Raise the protocol level of the log now, instead of a week after an upgrade
     ///
     /// Releases up to 0.6.0 cannot read the log afterwards. The command refuses while it hears a process of
     /// such a release, and names it.

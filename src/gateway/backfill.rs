@@ -32,7 +32,7 @@ fn fill(feed: &Feed, end: Position, node: Option<&SharedNode>) -> Result<(), Err
     while until != Position::START {
         let from = match until.instance.saturating_sub(span) {
             0 => Position::START,
-            instance => Position { instance, index: 0, ..until },
+            instance => Position::new(until.log_id, instance, 0),
         };
         match fetch(feed, node, (Some(from), until), deadline) {
             Err(Error::Trimmed { .. }) => return fetch(feed, node, (None, until), deadline),

@@ -7,7 +7,7 @@ use std::time::Duration;
 use twox_hash::XxHash3_64;
 
 /// Bytes of an event's text around its value, with numbers of a usual length.
-const FRAME: usize = 176;
+const FRAME: usize = 210;
 /// Bytes that one byte of a binary command may take in a JSON line. The worst is the key `\"-32\":`.
 const BINARY_GROWTH: usize = 8;
 /// JSON allows these characters in a string, but Python's `splitlines` ends a line at them.
@@ -45,7 +45,7 @@ pub struct Event {
 }
 
 // Each further byte would leave room for fewer recent values.
-const _: () = assert!(size_of::<Event>() <= 80);
+const _: () = assert!(size_of::<Event>() <= 88);
 
 impl Decision {
     pub fn of(value: &Value<'_>) -> Decision {
@@ -74,7 +74,7 @@ impl Event {
         Event { decision: Decision::of(value), checksum, size, content: value.bytes.into(), line_start: 0 }
     }
 
-    /// That of its batch, by which a reader that resumes notices another history.
+    /// That of its batch, by which a reader of level 6 notices another history.
     pub fn checksum(&self) -> Option<u64> {
         self.checksum.map(NonZeroU64::get)
     }

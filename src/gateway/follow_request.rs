@@ -99,7 +99,7 @@ pub fn is_strict(headers: &HeaderMap) -> bool {
     header_items(headers, "prefer").any(|item| item == "handling=strict")
 }
 
-/// The header `Paxos-Checksum`: whether the reader wants checksums, and that of its last batch if it has one.
+/// The header `Paxos-Checksum` of level 6: whether the reader wants checksums, and that of its last batch if it has one.
 pub fn parse_checksum(headers: &HeaderMap) -> Result<(bool, Option<u64>), Problem> {
     match header_items(headers, "paxos-checksum").next().as_deref() {
         None => Ok((false, None)),
@@ -116,16 +116,14 @@ pub fn bookmark(from: Position) -> Option<String> {
     match from.index.checked_sub(1) {
         Some(index) => Some(Position { index, ..from }.to_string()),
         None if from == Position::START => Some(START.into()),
-        None => {
-            Some(Position { instance: from.instance.checked_sub(1)?, index: u32::MAX, ..from }.to_string())
-        }
+        None => Some(Position::new(from.log_id, from.instance.checked_sub(1)?, u32::MAX).to_string()),
     }
 }
 
 pub fn position_after(bookmark: &str) -> Result<Position, Problem> {
     match bookmark.parse() {
-        Ok(Position { log_id, instance, index: u32::MAX }) if instance < u64::MAX => {
-            Ok(Position { log_id, instance: instance + 1, index: 0 })
+        Ok(Position { log_id, instance, index: u32::MAX, .. }) if instance < u64::MAX => {
+            Ok(Position::new(log_id, instance + 1, 0))
         }
         Ok(position) => Ok(position.next()),
         Err(_) if bookmark == START => Ok(Position::START),
@@ -140,7 +138,7 @@ mod tests {
     #[test]
     fn a_bookmark_leads_back_to_its_position() {
         for (log_id, instance, index) in [(0, 0, 0), (7, 0, 1), (7, 1, 0), (7, 9, 4)] {
-            let position = Position { log_id, instance, index };
+            let position = Position::new(log_id, instance, index);
             assert_eq!(position_after(&bookmark(position).unwrap()).unwrap(), position);
         }
     }

@@ -164,8 +164,8 @@ fn refusal(learner: &Learner, error: Error) -> Problem {
         _ if learner.is_set_back() => Problem::new(
             StatusCode::GONE,
             "other-order",
-            "the cluster's log lacks the value that this reader got last, as if the acceptors' disks went back to \
-             snapshots, or the checksum belongs to another position; `from=oldest` begins with the values that it has",
+            "the cluster's log is not the one that this reader has seen, as if the acceptors' disks went back to \
+             snapshots, or the position was changed; `from=oldest` begins with the values that it has",
         ),
         Some(FailureKind::OtherOrder) => Problem::new(StatusCode::GONE, "other-order", error),
         _ => error.into(),

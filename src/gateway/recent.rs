@@ -19,7 +19,7 @@ pub struct Cursor {
     /// It wants no value from this position on.
     pub until: Option<Position>,
     pub format: Format,
-    /// The position of its last value, and the checksum of that batch.
+    /// At level 6, the position of its last value and the checksum of that batch.
     pub seen: Option<(Position, u64)>,
     /// The first line of each batch tells the checksum.
     pub gets_checksums: bool,
@@ -39,7 +39,7 @@ pub enum Place {
     At(u64),
     /// The gateway has not come that far yet.
     Ahead,
-    /// The reader has seen another batch there. Only a learner can tell which of the two the log has.
+    /// The reader has seen another log up to there. Only a learner can tell which of the two the log has.
     Disputed,
 }
 
@@ -47,7 +47,7 @@ pub enum Place {
 #[derive(Clone, Copy)]
 pub struct Boundary {
     pub position: Position,
-    /// That of the batch with the value before it, if it is known.
+    /// At level 6, that of the batch with the value before it, if it is known.
     pub checksum: Option<u64>,
 }
 
@@ -112,8 +112,20 @@ impl Cursor {
             .is_some_and(|(seen, _)| (seen.log_id, seen.instance) == (position.log_id, position.instance))
     }
 
-    /// Whether the reader's last value cannot be the one before this boundary, at which it would resume.
-    fn contradicts(&self, boundary: Boundary) -> bool {
+    /// Where the reader resumes, if its position leads to this boundary before the value with this number.
+    fn place_at(&self, boundary: Boundary, number: u64) -> Place {
+        let before = boundary.position;
+        match self.from.filter(|from| from.digest != 0 && from.index > 0) {
+            Some(from) if (before.log_id, before.instance) != (from.log_id, from.instance) => Place::Disputed,
+            Some(_) if before.digest == 0 => Place::Elsewhere,
+            Some(from) if before.digest != from.digest => Place::Disputed,
+            None if self.has_seen_other_batch(boundary) => Place::Disputed,
+            _ => Place::At(number),
+        }
+    }
+
+    /// Whether the checksum of a reader of level 6 shows that its last value is not the one before this boundary.
+    fn has_seen_other_batch(&self, boundary: Boundary) -> bool {
         let Some((_, seen)) = self.seen.filter(|(last, _)| Some(last.next()) == self.from) else {
             return false;
         };
@@ -200,12 +212,8 @@ impl RecentValues {
             return Place::At(number);
         }
         match self.find_position(cursor.from) {
-            Place::At(number)
-                if self
-                    .before((number - self.first) as usize)
-                    .is_some_and(|before| cursor.contradicts(before)) =>
-            {
-                Place::Disputed
+            Place::At(number) if let Some(before) = self.before((number - self.first) as usize) => {
+                cursor.place_at(before, number)
             }
             place => place,
         }
@@ -276,7 +284,7 @@ mod tests {
     use paxos_broadcast::Value;
 
     fn at(log_id: u32, instance: u64) -> Position {
-        Position { log_id, instance, index: 0 }
+        Position::new(log_id, instance, 0)
     }
 
     fn event(position: Position, length: usize) -> Event {

@@ -144,11 +144,7 @@ impl Search<'_> {
 
     /// Opens a learner at the checkpoint with this number, or at the oldest value.
     fn open(&self, checkpoint: Option<u64>) -> Result<LogProbe, Error> {
-        let from = checkpoint.map(|number| Position {
-            instance: number * CHECKPOINT_INTERVAL,
-            index: 0,
-            ..self.until
-        });
+        let from = checkpoint.map(|number| Position::new(self.until.log_id, number * CHECKPOINT_INTERVAL, 0));
         Ok(LogProbe { learner: open_learner(&self.feed.config(), from)?, headway: Headway::new() })
     }
 

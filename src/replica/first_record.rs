@@ -41,7 +41,7 @@ impl Replica {
             self.first_record = FirstRecord::Sufficient;
             return false;
         }
-        self.first_record = FirstRecord::Behind(Position { log_id, instance: checkpoint, index: 0 });
+        self.first_record = FirstRecord::Behind(Position::new(log_id, checkpoint, 0));
         if self.first_record != former {
             self.saves.request();
         }

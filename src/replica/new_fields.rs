@@ -13,12 +13,13 @@ use super::service::ShapeId;
 use super::{Action, Replica};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
+use crate::protocol::learner::ReplicaComparison;
 use crate::protocol::safety::value_list::Position;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
-use wire::{ComparisonReport, WholeDigest};
+use wire::WholeDigest;
 
 /// How many digests a replica keeps, of its own and of each peer.
 const KEPT: usize = 8;
@@ -83,8 +84,8 @@ fn name_fields(names: &[String], bits: u64) -> String {
 
 impl NewFields {
     pub(crate) fn add(&mut self, last: Position, digest: u64) {
-        let (after, is_trial) = (field(last), self.awaits_trial);
-        remember(&mut self.own, WholeDigest { after, digest, is_trial, wants_trial: false, differs: false });
+        let (after, digest, is_trial) = (field(last), digest.into(), self.awaits_trial.into());
+        remember(&mut self.own, WholeDigest { after, digest, is_trial, wants_trial: 0, differs: 0 });
         self.peers.values_mut().for_each(|peer| peer.compare(&self.own));
     }
 
@@ -95,7 +96,8 @@ impl NewFields {
 
     pub(crate) fn report(&self, now: Nanos) -> Option<WholeDigest> {
         let newest = *self.own.front()?;
-        Some(WholeDigest { wants_trial: now < self.asks_until, differs: self.difference() != 0, ..newest })
+        let (wants_trial, differs) = ((now < self.asks_until).into(), (self.difference() != 0).into());
+        Some(WholeDigest { wants_trial, differs, ..newest })
     }
 
     pub(crate) fn ask_for_trial(&mut self, now: Nanos) {
@@ -111,7 +113,7 @@ impl Peer {
     fn compare(&mut self, own: &VecDeque<WholeDigest>) {
         for own in own.iter().rev() {
             if let Some(other) = self.digests.iter().find(|other| is_comparable(own, other)) {
-                self.differences[usize::from(own.is_trial)] = Some(own.digest ^ other.digest);
+                self.differences[usize::from(own.is_trial)] = Some(own.digest.get() ^ other.digest.get());
             }
         }
     }
@@ -155,11 +157,11 @@ impl Replica {
         self.new_fields.peers.iter().map(judge).max().unwrap_or(FieldVerdict::Equal)
     }
 
-    pub(super) fn hears_whole_digest(&mut self, now: Nanos, id: u16, report: &ComparisonReport) {
+    pub(super) fn hears_whole_digest(&mut self, now: Nanos, id: u16, heard: &ReplicaComparison) {
         let (needs, fields) = (&self.needs, &mut self.new_fields);
         let is_same_release = !needs.new_fields().is_empty()
             && needs.contract.as_ref().map(|own| own.own_id.types())
-                == Some(ShapeId(report.shape.get()).types())
+                == Some(ShapeId(heard.report.shape.get()).types())
             && self.rollout.highest_of(id) == Some(needs.identity.highest);
         let known = fields.peers.remove(&id);
         // A diverged replica makes no trial, and its state no longer counts.
@@ -168,8 +170,8 @@ impl Replica {
         }
         let stranger = || Peer { since: now, heard: now, digests: VecDeque::new(), differences: [None; 2] };
         let mut peer = Peer { heard: now, ..known.unwrap_or_else(stranger) };
-        if let Some(digest) = report.whole_digest() {
-            if digest.wants_trial && needs.version < needs.identity.highest {
+        if let Some(digest) = heard.whole_digest {
+            if digest.wants_trial == 1 && needs.version < needs.identity.highest {
                 fields.trial_until = now + TRIAL_LIFE;
             }
             remember(&mut peer.digests, digest);
@@ -188,7 +190,7 @@ impl Replica {
         fields.peers.retain(|_, peer| now - peer.heard < PEER_LIFE);
         if fields.is_in_trial != (now < fields.trial_until) {
             fields.is_in_trial ^= true;
-            fields.own.retain(|digest| !digest.is_trial);
+            fields.own.retain(|digest| digest.is_trial == 0);
             fields.peers.values_mut().for_each(|peer| peer.differences[1] = None);
             self.digests.ask_again();
             self.digests.shorten_stride();

@@ -95,7 +95,7 @@ mod tests {
     fn no_caller_is_answered_while_a_close_would_not_save_its_command() {
         let mut replica = Replica::new(StoredState::default(), Needs::default(), 1 << 30);
         (replica.saves.persistence, replica.is_registered) = (Persistence::Snapshots, true);
-        let first = Position { log_id: 7, instance: 1, index: 0 };
+        let first = Position::new(7, 1, 0);
         replica.applied(first, 1);
         assert!(!replica.may_answer());
         replica.prefix.until = Some(Position { instance: 2, ..first });

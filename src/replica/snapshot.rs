@@ -216,7 +216,7 @@ fn too_new() -> io::Error {
 mod tests {
     use super::*;
 
-    const POSITION: Position = Position { log_id: 7, instance: 8, index: 9 };
+    const POSITION: Position = Position::new(7, 8, 9);
 
     fn snapshot(state: &[u8]) -> Vec<u8> {
         let mut writer = SnapshotWriter::new(Vec::new(), POSITION).unwrap();

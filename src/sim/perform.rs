@@ -70,6 +70,8 @@ impl World {
             Sentence::KillBackup => self.kill_backup()?,
             Sentence::StickReplica => self.backups.has_stuck_replica = true,
             Sentence::BackUpDisk(id) => self.back_up_disk(*id)?,
+            Sentence::GoBack(id) => self.go_back(*id)?,
+            Sentence::EmptyIfUnnoticed(id) => self.end_unnoticed_revert(*id)?,
             Sentence::Snapshot(id) => self.take_snapshot(*id)?,
             Sentence::LearnersResume => self.let_learners_resume(),
             Sentence::Restore => self.restore()?,
@@ -149,6 +151,9 @@ impl World {
             Sentence::Recover(some) => self.recover(&self.with_siblings(some)),
             Sentence::Levels(levels) => {
                 (self.conditions.levels, self.conditions.mixes_releases) = (levels.clone(), false)
+            }
+            Sentence::RollbackWindow(time) => {
+                self.conditions.rollback_seconds = (time / 1_000_000_000) as u32
             }
             Sentence::AnyLevel => self.conditions.mixes_releases = true,
             Sentence::RaiseLevel(who) => self.instruct(*who, |process| {

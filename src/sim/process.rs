@@ -107,6 +107,8 @@ pub struct RoleState {
     pub saved_until: u64,
     /// The learner of a gateway: its latest question for the end of the log.
     pub end_request: EndRequest,
+    /// In its last turn a peer has convinced it that its disk has gone back.
+    pub has_met_objection: bool,
     /// It has taken a turn that the checker has not seen yet.
     pub is_unchecked: bool,
     /// An acceptor has become a member, and the checker has not seen that yet.
@@ -324,6 +326,7 @@ impl RoleState {
             consumes_at: None,
             saved_until: 0,
             end_request: EndRequest::default(),
+            has_met_objection: false,
             is_unchecked: false,
             admitted: None,
             is_unaudited: false,

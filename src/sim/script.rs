@@ -20,6 +20,8 @@
 //! restart replica 2 with its previous snapshot cut           (also: empty, unreadable)
 //! restart replica 2 with its snapshot zeroed in its last block   (also: garbage, stale; first, middle)
 //! acceptor 2 takes a snapshot   restart acceptor 2 with an older disk   (then only one order is claimed)
+//! acceptor 2 goes back alone                                 (to its snapshot, if all its peers can notice that)
+//! acceptor 2 is emptied unless it has noticed                (that it went back)
 //! expect one order within 9s                                 (restarts the servers that end meanwhile)
 //! expect nobody stranded within 9s                           (each client and learner follows that order, or ends)
 //! learners resume                                            (from their next start on, as with `--output`)
@@ -71,6 +73,7 @@
 //! acceptor 1, proposer 2, clients recover                    (they are well and hear each other; other faults stay)
 //! waits end after 500 events    pass 2s                      (a wait that never ends early)
 //! programs have level 5         programs have levels 3 to 6  (the live levels of those who start from now on)
+//! rollbacks are possible for 9s                              (then the level rises; for those who start from now on)
 //! programs have any level                                    (each start draws between those and the usual ones)
 //! learner 1 raises the level    learner 1 releases the log   (as `paxos upgrade` and `paxos release` do)
 //! learner 1 saves               learners save on demand      (as replicas; the latter from their next start on)
@@ -598,6 +601,7 @@ pub enum Sentence {
     /// The live protocol levels of those who start from now on.
     Levels(core::ops::RangeInclusive<u8>),
     AnyLevel,
+    RollbackWindow(Nanos),
     RaiseLevel(Who),
     ReleaseLog(Who),
     Save(Who),
@@ -627,6 +631,9 @@ pub enum Sentence {
     BackUpDisk(u16),
     /// The machine of this acceptor takes a snapshot of its disk.
     Snapshot(u16),
+    /// It goes back to that snapshot, while the other machines go on.
+    GoBack(u16),
+    EmptyIfUnnoticed(u16),
     LearnersResume,
     Restore,
     Examine(Examination),

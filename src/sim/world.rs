@@ -14,6 +14,7 @@ mod health;
 mod hosts;
 mod judge;
 mod lives;
+mod lone_reverts;
 mod members;
 mod migration;
 mod other_cluster;
@@ -146,6 +147,7 @@ pub(super) struct Conditions {
     pub levels: core::ops::RangeInclusive<u8>,
     /// Each start draws between that release and this one.
     pub mixes_releases: bool,
+    pub rollback_seconds: u32,
 }
 
 /// The first one's.
@@ -195,6 +197,7 @@ pub struct World {
     pub(super) members: members::Reshuffle,
     hosts: hosts::Hosts,
     reverts: reverts::Reverts,
+    lone_reverts: lone_reverts::LoneReverts,
     /// `Some` during [`World::loop_calls`].
     round_costs: Option<RoundCosts>,
     /// Who crashes in the course of its next turn that does something.
@@ -256,6 +259,7 @@ impl World {
                 nodes: Vec::new(),
                 levels: wire::level::LOWEST..=wire::level::HIGHEST,
                 mixes_releases: false,
+                rollback_seconds: paxos_core::limits::ROLLBACK_SECONDS,
                 view: LearnerView::default(),
                 auto_ids: AUTO_IDS,
             },
@@ -277,6 +281,7 @@ impl World {
             members: Default::default(),
             hosts: Default::default(),
             reverts: Default::default(),
+            lone_reverts: Default::default(),
             round_costs: None,
             doomed: Vec::new(),
             migration: None,

@@ -34,7 +34,7 @@ impl Census {
                     self.note(guest.at(), Entry::Awaited);
                 }
             }
-            Ok(packet) if matches!(packet.body, Body::ProcessStatus(_)) => {
+            Ok(packet) if matches!(packet.body, Body::ProcessStatus(..)) => {
                 self.note(heard.from, Entry::Counted)
             }
             Err(refusal) if refusal.is_of_newcomer() => self.note(heard.from, Entry::Awaited),

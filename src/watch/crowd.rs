@@ -68,7 +68,7 @@ impl Crowd {
         }
         if let Some(guest) = self.guests.get_mut(&from).filter(|_| packet.sender.role.is_guest()) {
             match packet.body {
-                Body::ProcessStatus(_) => guest.has_reported = true,
+                Body::ProcessStatus(..) => guest.has_reported = true,
                 Body::Hello(hello, ..) if hello.level().is_some() => {
                     guest.is_quiet = hello.traits() & traits::QUIET != 0;
                 }

@@ -20,6 +20,8 @@ const PIECE_OF_LEVEL_4: u16 = CONTROL | 0x40;
 const PIECE_OF_LEVEL_5: u16 = CONTROL | 0x60;
 /// The same at level 6. A program of level 5 knows no type from this one on.
 const PIECE_OF_LEVEL_6: u16 = CONTROL | 0x70;
+/// The same at level 7. A program of level 6 knows no type from this one on.
+const PIECE_OF_LEVEL_7: u16 = CONTROL | 0x80;
 
 /// The [`EntryHeader::ends`] of a piece of a checkpoint. Only programs of the log's level can parse it.
 /// Otherwise an older one could begin at a checkpoint, and skip the entry that raised the level.
@@ -30,7 +32,8 @@ pub fn piece_marker(level: u8) -> u16 {
         level::stored::MEMBERS => PIECE_OF_LEVEL_3,
         level::stored::SHAPES => PIECE_OF_LEVEL_4,
         level::stored::RECOVERIES => PIECE_OF_LEVEL_5,
-        _ => PIECE_OF_LEVEL_6,
+        level::RULES => PIECE_OF_LEVEL_6,
+        _ => PIECE_OF_LEVEL_7,
     }
 }
 
@@ -40,7 +43,15 @@ pub fn is_control(ends: u16) -> bool {
 }
 
 fn is_piece(ends: u16) -> bool {
-    matches!(ends, CONTROL | PIECE_OF_LEVEL_3 | PIECE_OF_LEVEL_4 | PIECE_OF_LEVEL_5 | PIECE_OF_LEVEL_6)
+    matches!(
+        ends,
+        CONTROL
+            | PIECE_OF_LEVEL_3
+            | PIECE_OF_LEVEL_4
+            | PIECE_OF_LEVEL_5
+            | PIECE_OF_LEVEL_6
+            | PIECE_OF_LEVEL_7
+    )
 }
 
 /// The level that a program needs to parse an entry whose `ends` is at least [`CONTROL`].
@@ -52,7 +63,8 @@ pub(crate) fn level_of(ends: u16, fields: &[u8]) -> u8 {
         _ if ends < PIECE_OF_LEVEL_4 => level::stored::MEMBERS,
         _ if ends < PIECE_OF_LEVEL_5 => level::stored::SHAPES,
         _ if ends < PIECE_OF_LEVEL_6 => level::stored::RECOVERIES,
-        _ => level::RULES,
+        _ if ends < PIECE_OF_LEVEL_7 => level::RULES,
+        _ => level::HISTORY,
     }
 }
 

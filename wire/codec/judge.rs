@@ -286,6 +286,7 @@ impl Judge {
             Body::Report(body) => self.claims(place, packet, body.delivered_until.get()),
             Body::ReadRequest(body) => self.claims(place, packet, body.delivered_until.get()),
             Body::ReadIndex(body, _) => self.claims(place, packet, body.complete_until.get()),
+            Body::Prefix(body) => self.claims(place, packet, body.until.get()),
             Body::LogDigest(body) => self.claims(place, packet, body.until.get()),
             Body::Checkpoint(body) => {
                 self.checkpoints(at, place, packet, body);
@@ -294,15 +295,16 @@ impl Judge {
             Body::Ack(_, records) => self.acks(place, packet, records),
             Body::Hello(..) | Body::Submit(..) | Body::Phase1a(_) | Body::Fetch(..) => {}
             Body::Members(..) | Body::Settings(..) | Body::SeatReport(..) | Body::Bundle(..) => {}
-            Body::Join(_) | Body::ExpiredLife(_) | Body::ProcessStatus(_) | Body::Reach(_) => {}
+            Body::Join(_) | Body::ExpiredLife(_) | Body::ProcessStatus(..) | Body::Reach(..) => {}
+            Body::Upgrade(_) | Body::Objection(_) => {}
             // Observers have no part in the cluster.
             Body::Probe(..) | Body::Tally(..) => {}
             // Neither have addresses.
-            Body::Admission(_) => {}
+            Body::Admission(..) => {}
             Body::Roster(..) | Body::Relay(..) | Body::Successor(..) | Body::Invite(..) => {}
-            Body::Request(..) | Body::Retention(_) | Body::Pressure(_) => {}
-            Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(_) => {}
-            Body::ComparisonReport(_) => {}
+            Body::Request(..) | Body::Retention(..) | Body::Pressure(..) => {}
+            Body::ClockReading(_) | Body::ReplicaReport(..) | Body::ServiceReport(..) => {}
+            Body::ComparisonReport(..) => {}
             Body::ReplicaHealth(..) | Body::KeyList(..) | Body::BlackHoles(..) => {}
         }
     }

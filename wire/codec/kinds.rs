@@ -16,8 +16,10 @@ mod invite;
 mod log_digest;
 mod members;
 mod nack;
+mod objection;
 mod phase1;
 mod phase2;
+mod prefix;
 mod probe;
 mod reach;
 mod read;
@@ -33,6 +35,7 @@ pub mod status;
 mod submit;
 mod successor;
 mod tally;
+mod upgrade;
 mod watermark;
 
 pub use ack::{Ack, AckRecord, BEYOND_BITS, SessionStatus};
@@ -41,7 +44,7 @@ pub use black_holes::BlackHoles;
 pub use bundle::{Bundle, BundledPacket};
 pub use catch_up::{CatchUp, Fetch};
 pub use checkpoint::Checkpoint;
-pub use comparison::{ComparisonReport, RecentDigests, WholeDigest};
+pub use comparison::{ComparisonReport, RecentDigests};
 pub use fragment::{
     FRAGMENTS_MAX, Fragment, Phase2aFragment, Piece, RepairFragment, SPAN_MAX, Spanning, SubmitFragment,
     TailName,
@@ -55,17 +58,17 @@ pub(crate) use members::LIST_ENTRY;
 pub use members::{FormerNode, RecoveryRecord, SUPERSEDED_MAX};
 pub use members::{LIST_MAX, ListedNode, MemberList, Members, NextHost, Seat, SeatReport, Settings};
 pub use nack::Nack;
+pub use objection::Objection;
 pub use phase1::{Life, Phase1a, Phase1b, RUNS_MAX, Run};
 pub use phase2::{Phase2a, Phase2b};
+pub use prefix::Prefix;
 pub use probe::{Probe, ProbeTarget, Purpose};
 pub use reach::Reach;
 pub use read::{ReadIndex, ReadRequest};
 pub use rejoin::{ExpiredLife, FoundingMember, Join, JoinAnswer, NewLog, Witness};
 pub use relay::Relay;
 pub use repair::Repair;
-pub use replica::{
-    Agreement, ClockReading, FailureReport, PositionField, ReplicaReport, ServiceReport, StateDigest,
-};
+pub use replica::{Agreement, ClockReading, PositionField, ReplicaReport, ServiceReport, StateDigest};
 pub use report::{Report, Room};
 pub use request::Request;
 pub use retention::{Pressure, Retention};
@@ -75,6 +78,7 @@ pub use status::ProcessStatus;
 pub use submit::Submit;
 pub use successor::Successor;
 pub use tally::{Endpoint, HEARD_MAX, HOST_MAX, Heard, Tally, host_field};
+pub use upgrade::Upgrade;
 pub use watermark::Watermark;
 
 use crate::layout::Parts;
@@ -219,7 +223,7 @@ kinds! {
     /// A proposer tells an acceptor that its life is over.
     ExpiredLife = 18,
     /// A process reports its state to tools that watch the cluster.
-    ProcessStatus = 19,
+    ProcessStatus = 19 (extensions: &'a [u8]),
     /// An observer sends numbered packets for others to count.
     Probe = 20 (filling: &'a [u8]),
     /// An observer tells the others which of their probes came.
@@ -237,9 +241,9 @@ kinds! {
     /// A learner asks the leader to propose a control entry.
     Request = 27 (batch: Batch<'a>),
     /// A proposer tells how much of the log replicas need.
-    Retention = 28,
+    Retention = 28 (extensions: &'a [u8]),
     /// An acceptor tells how far it wants to trim the log.
-    Pressure = 29,
+    Pressure = 29 (extensions: &'a [u8]),
     /// A replica asks for the acceptors' clocks, or one of them answers.
     ClockReading = 30,
     /// A replica reports on itself.
@@ -255,9 +259,9 @@ kinds! {
     /// A new node asks for the configuration, or a node answers.
     Settings = 36 (conf: &'a [u8]),
     /// A replica tells about its service.
-    ServiceReport = 37,
+    ServiceReport = 37 (extensions: &'a [u8]),
     /// The leader tells a client or learner whether it may use its id.
-    Admission = 38,
+    Admission = 38 (extensions: &'a [u8]),
     /// A piece of a 2a that spans several packets.
     Phase2aFragment = 39 (bytes: &'a [u8]),
     /// A piece of a value that spans several packets.
@@ -265,7 +269,7 @@ kinds! {
     /// A piece of a submit that spans several packets.
     SubmitFragment = 41 (bytes: &'a [u8]),
     /// A replica of a typed service tells its shape and its hashes.
-    ComparisonReport = 42,
+    ComparisonReport = 42 (extensions: &'a [u8]),
     /// A node tells whom it hears, and where its configuration places it.
     SeatReport = 43 (host: &'a [u8]),
     /// A replica asks the voters how far a read must wait.
@@ -277,9 +281,15 @@ kinds! {
     /// Two voters compare their decided logs.
     LogDigest = 47,
     /// A proposer tells the others whom it hears.
-    Reach = 48,
+    Reach = 48 (extensions: &'a [u8]),
     /// A process names the servers that get only its short packets.
     BlackHoles = 49 (listeners: &'a [Listener]),
+    /// The leader and the acceptors count the time until the log rises to the next level.
+    Upgrade = 50,
+    /// A voter tells another one that its disk has gone back.
+    Objection = 51,
+    /// A learner asks the leader whether it continues the log that was delivered.
+    Prefix = 52,
 }
 
 /// What a kind's declaration says beside its fields.

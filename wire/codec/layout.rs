@@ -87,6 +87,9 @@ pub enum TailContent {
     },
     /// Bytes that mean nothing, to the end of the packet.
     Padding,
+    /// To the end of the packet, each behind an [`ExtensionHeader`](crate::ExtensionHeader). These are the
+    /// known tags.
+    Extensions(&'static [(u8, &'static Struct)]),
     Records {
         of: &'static Struct,
         /// The field of the body that counts them; else they go on to the end of the packet.
@@ -123,6 +126,12 @@ pub(crate) const PADDING: Tail = Tail {
     all: "padding",
     what: TailContent::Padding,
     doc: "Nothing but length, so that an answer shows that packets of this length arrive.",
+};
+pub(crate) const EXTENSIONS: Tail = Tail {
+    name: "extension",
+    all: "extensions",
+    what: TailContent::Extensions(crate::extensions::LAYOUTS),
+    doc: "From level 7 on. A reader skips the tags that it does not know.",
 };
 pub(crate) const CONF: Tail = Tail {
     name: "conf",

@@ -28,6 +28,7 @@ mod ballot;
 mod batch;
 mod control;
 pub mod converted;
+mod extensions;
 mod header;
 #[cfg(feature = "judge")]
 pub mod judge;
@@ -56,6 +57,11 @@ pub use batch::{
     Batch, CHECKPOINT, DIGESTED, ENTRY_OVERHEAD, Entries, Entry, EntryHeader, LISTED, MIGRATION, Values,
 };
 pub use control::{CONTROL, Control, is_control, piece_marker};
+#[doc(hidden)]
+pub use extensions::split_extension;
+pub use extensions::{
+    Extensible, ExtensionHeader, Extensions, FailedTask, FailureReport, LogLevel, PathRate, WholeDigest,
+};
 pub use header::{
     HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,
 };

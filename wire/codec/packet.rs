@@ -173,6 +173,7 @@ impl fmt::Display for Packet<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.sender, self.kind)?;
         self.body.print(f, self)?;
+        self.extensions().fmt(f)?;
         if self.header.flags == 0 {
             return Ok(());
         }

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use wire::SessionStatus;
 use wire::converted::ShortHeader;
 use wire::layout::{Declared, Form, Parts, Struct, Tail, TailContent, plain};
-use wire::{HEADER_LEN, Header, Kind, Role, VERSION, flags};
+use wire::{ExtensionHeader, HEADER_LEN, Header, Kind, Role, VERSION, flags};
 
 /// The text of the dissector.
 pub fn dissector() -> String {
@@ -88,6 +88,17 @@ fn tail(lua: &mut TextBuffer, tail: &Tail) {
             return write!(lua, " {{ bytes = \"{abbreviation}\", least = {least} }},");
         }
         TailContent::Padding => return write!(lua, " {{ padding = \"{abbreviation}\" }},"),
+        TailContent::Extensions(known) => {
+            lua.0.push_str("\n      { header = ");
+            fields(lua, &abbreviation, &ExtensionHeader::LAYOUT, "      ");
+            lua.0.push_str(", extensions = {");
+            for (tag, of) in known {
+                write!(lua, "\n        [{tag}] = {{ size = {}, fields = ", of.size);
+                fields(lua, &abbreviation, of, "        ");
+                lua.0.push_str(" },");
+            }
+            return lua.0.push_str(" } },");
+        }
     };
     write!(lua, "\n      {{ record = \"{abbreviation}\", size = {}, ", of.size);
     if let Some(name) = counted_by {
@@ -151,6 +162,13 @@ fn filters() -> BTreeMap<String, (String, &'static str)> {
         leaves("paxos", body, 0, &mut |name, _, length, form, doc| add(name, length, form, doc));
         for tail in tails {
             let name = format!("paxos.{}", tail.name);
+            if let TailContent::Extensions(known) = tail.what {
+                for of in known.iter().map(|(_, of)| *of).chain([&ExtensionHeader::LAYOUT]) {
+                    leaves(&name, of, 0, &mut |name, _, length, form, doc| add(name, length, form, doc));
+                }
+                add(&format!("{name}.bytes"), 0, Form::Bytes, "An extension with an unknown tag.");
+                continue;
+            }
             let TailContent::Records { of, then_bytes, .. } = tail.what else {
                 add(&name, 0, Form::Bytes, tail.doc);
                 continue;

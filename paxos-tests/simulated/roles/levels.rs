@@ -24,7 +24,7 @@ const NODES: &str = "suspicion after 400ms; nodes 1 2 3; 3 durable acceptors; 3 
 #[test]
 fn a_new_log_takes_its_level_with_its_first_client() {
     sweep(10, |_| {
-        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 6 within 30s".into()
+        "lose 20%; 3 acceptors; 1 proposer; client 1 submits 1 value; expect level 7 within 30s".into()
     });
     assert_eq!(run("3 acceptors; 1 proposer; 1 learner; pass 20s").sent(Kind::Phase2a), 0);
 }
@@ -125,9 +125,44 @@ fn a_learner_without_a_live_level_holds_nothing_back() {
     ));
 }
 
-/// The step to the next level will be like this one.
+/// A used log of level 6, whose processes all have this release now.
+fn upgraded(acceptors: &str) -> String {
+    format!(
+        "programs have level 6; suspicion after 400ms; {acceptors}; 2 proposers; 1 learner; {USED}; \
+         programs have levels 6 to 7; rollbacks are possible for 20s; restart acceptor 1; pass 1s; \
+         restart acceptor 2; pass 1s; restart acceptor 3; restart proposer 1; restart proposer 2; restart learner 1;"
+    )
+}
+
 #[test]
-fn a_live_level_rises_only_on_request_and_when_no_older_process_is_heard() {
+fn a_log_rises_by_itself_after_the_time_for_a_rollback_which_counts_across_restarts() {
+    let power_cut = "crash proposers; cut the power of acceptors; revive acceptor 1; revive acceptor 2; \
+                     revive acceptor 3; revive proposer 2;";
+    let in_turn =
+        "restart acceptor 1; pass 1s; restart acceptor 2; pass 1s; restart acceptor 3; crash proposer 1;";
+    for (acceptors, restarts) in [("3 durable acceptors", power_cut), ("3 acceptors", in_turn)] {
+        run(&format!(
+            "{} pass 12s; {restarts} pass 4s; expect level 6 within 0s; expect level 7 within 9s; \
+             client 3 submits 9 values; expect all delivered within 5s",
+            upgraded(acceptors)
+        ));
+    }
+}
+
+#[test]
+fn a_rollback_of_one_server_begins_that_time_anew_and_an_older_learner_holds_the_raise() {
+    for (old, left) in [("acceptor 2", 15), ("proposer 2", 15), ("learner 1", 0)] {
+        run(&format!(
+            "{} pass 12s; programs have level 6; restart {old}; pass 30s; expect level 6 within 0s; \
+             programs have levels 6 to 7; restart {old}; pass {left}s; expect level 6 within 0s; \
+             expect level 7 within 12s",
+            upgraded("3 durable acceptors")
+        ));
+    }
+}
+
+#[test]
+fn a_live_level_rises_on_request_only_when_no_older_process_is_heard() {
     for old in ["acceptor 3", "proposer 2", "learner 2"] {
         run(&format!(
             "programs have levels 5 to 6; 3 durable acceptors; 2 proposers; 2 learners; {USED}; \

@@ -157,6 +157,36 @@ fn a_replica_that_resumes_in_a_regrown_log_ends_only_if_its_commands_are_lost() 
     }
 }
 
+#[test]
+fn a_learner_stops_although_its_last_batch_has_survived_the_loss_of_an_earlier_one() {
+    // Acceptor 1 misses the first value, and accepts the second one. Its snapshot has that hole.
+    let hole = "acceptor 2 takes a snapshot; acceptor 3 takes a snapshot; acceptor 1 hears no 2a; \
+                acceptor 1 hears no value; client 31 submits 1 value; expect all delivered within 5s; \
+                acceptor 1 hears again; acceptor 1 hears no value; client 32 submits 1 value; \
+                expect all delivered within 5s; pass 10ms; acceptor 1 takes a snapshot; heal;";
+    let revert = "beyond what is claimed; crash proposers; crash acceptors; pass 100ms; \
+                  revive acceptor 1 with an older disk; revive acceptor 2 with an older disk; revive proposer 1; \
+                  pass 1s; client 33 submits 9 values at 100/s; expect clients done within 5s;";
+    for (before, after) in [("", ""), ("crash learner 20;", "learners resume; start learner 20;")] {
+        let script = format!("{QUICK} {SEPARATE} pass 1s; {hole} {before} {revert} {after} pass 3s");
+        assert_eq!(stops(&run(&script), Role::Learner), [Stop::SetBack], "{before}");
+    }
+}
+
+#[test]
+fn one_machine_that_goes_back_rejoins_and_loses_no_value() {
+    let script = |seed| {
+        let witnesses =
+            ["", "cut the power of acceptors; revive acceptor 2; revive acceptor 3;"][seed as usize / 4 % 2];
+        format!(
+            "{} acceptor 1 takes a snapshot; {LOST} pass 1s; {witnesses} acceptor 1 goes back alone; {REGROWTH} \
+             expect acceptors whole within 5s; expect all delivered within 5s",
+            cluster(seed)
+        )
+    };
+    sweep_and(8, script, |world| assert_eq!(world.tally().get("revert noticed"), Some(&1)));
+}
+
 /// A client keeps submitting through these faults, and then everything is delivered.
 fn nobody_stops(cluster: &str, faults: &str) -> String {
     format!(

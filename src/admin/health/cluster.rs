@@ -19,6 +19,7 @@ use super::process::{
 };
 use super::strangers::{self, Stranger, StrangerReason};
 use crate::limits::{WATCH_DIGESTS, WATCH_EVENTS, WATCH_HISTORY, WATCH_PROCESSES, WATCH_VOICES};
+use crate::procedures::archive::Timestamp;
 use crate::protocol::Nanos;
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
@@ -105,6 +106,8 @@ pub struct ClusterView {
     events: VecDeque<ClusterEvent>,
     /// The latest report of saved positions, and its log. Logs of level 1 have none.
     retention: Option<(u32, Retention)>,
+    /// When the leader last said that the log will rise to the next level, and the time that it named.
+    raise: Option<(Nanos, Timestamp)>,
     /// Empty unless the listener calls [`ClusterView::update_services`].
     services: RecordedServices,
     pub totals: Totals,
@@ -140,6 +143,7 @@ impl ClusterView {
             leader_since: now,
             events: VecDeque::new(),
             retention: None,
+            raise: None,
             services: RecordedServices::default(),
             totals: Totals::default(),
             packets: 0,
@@ -171,35 +175,45 @@ impl ClusterView {
         let log = packet.header.log.get();
         // Only the leader holds clients back, and a follower may not hear why.
         let may_lead = || self.leader(now).is_none_or(|leader| leader.sender == packet.sender);
-        if let Body::Retention(new) = packet.body
+        if let Body::Retention(new, _) = packet.body
             && self.retention.is_none_or(|(of, old)| {
                 of != log || old.as_of < new.as_of || old.as_of == new.as_of && may_lead()
             })
         {
             self.retention = Some((log, *new));
         }
+        if let Body::Upgrade(body) = packet.body
+            && body.rises_at_s > 0
+        {
+            self.raise = Some((now, Timestamp(body.rises_at_s.get().saturating_mul(1000))));
+        }
         let ProcessId { role, id, incarnation } = packet.sender;
         if let Body::ReplicaReport(report, problem) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
         {
-            let service = process.replica.as_ref().and_then(|replica| replica.service);
-            let comparison = process.replica.as_ref().and_then(|replica| replica.comparison);
-            process.replica =
-                Some(ObservedReplica { service, comparison, ..ObservedReplica::new(*report, problem) });
+            let mut replica = ObservedReplica::new(*report, problem);
+            if let Some(known) = &process.replica {
+                (replica.service, replica.comparison, replica.failures) =
+                    (known.service, known.comparison, known.failures);
+            }
+            process.replica = Some(replica);
             process.unready_reports =
                 if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
         }
-        if let Body::ServiceReport(report) = packet.body
+        if let Body::ServiceReport(report, _) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
             && let Some(replica) = &mut process.replica
         {
             replica.service = Some(*report);
+            replica.failures = packet.extensions().failures.unwrap_or_else(zerocopy::FromZeros::new_zeroed);
         }
-        if let Body::ComparisonReport(report) = packet.body
+        if let Body::ComparisonReport(report, _) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
             && let Some(replica) = &mut process.replica
         {
-            replica.comparison = Some(*report);
+            let whole_digest = packet.extensions().whole_digest;
+            replica.comparison =
+                Some(crate::protocol::learner::ReplicaComparison { report: *report, whole_digest });
         }
         if let Body::KeyList(list, accepted) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
@@ -231,15 +245,19 @@ impl ClusterView {
             self.pulses
                 .insert(id, ObservedPulse { at: now, since, sender, address: from, health: *health, reason });
         }
-        if let Body::ProcessStatus(status) = packet.body {
+        if let Body::ProcessStatus(status, _) = packet.body {
             let lag = self.lag(packet.sender.role, log, status);
-            self.report(from, packet.sender, StatusReport { at: now, status: *status, log, lag, key });
+            let extensions = packet.extensions();
+            let path_rate = extensions.path_rate.map_or(0, |rate| rate.bytes_per_second.get());
+            let failed_task = extensions.failed_task.and_then(wire::status::LearnerTask::of);
+            let report = StatusReport { at: now, status: *status, path_rate, failed_task, log, lag, key };
+            self.report(from, packet.sender, report);
         }
     }
 
     fn report(&mut self, from: SocketAddr, sender: ProcessId, report: StatusReport) {
         let key = (sender.role, sender.id, sender.incarnation);
-        let StatusReport { at: now, status, log, .. } = report;
+        let StatusReport { at: now, status, log, failed_task, .. } = report;
         let is_server = matches!(sender.role, Role::Proposer | Role::Acceptor);
         let is_full = self.observed.len() >= WATCH_PROCESSES + if is_server { SERVERS_ROOM } else { 0 };
         match self.observed.get_mut(&key) {
@@ -293,7 +311,7 @@ impl ClusterView {
             }
         }
         if status.is(state::ENDING) {
-            let failed = status.failed_task().filter(|_| sender.role == Role::Learner);
+            let failed = failed_task.filter(|_| sender.role == Role::Learner);
             self.event(now, format!("{sender} has {}", if failed.is_some() { "failed" } else { "ended" }));
             if let Some(task) = failed {
                 self.count_failed_learner(task, ProcessFailure { at: now, id: sender.id, address: from });

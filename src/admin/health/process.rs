@@ -2,6 +2,7 @@
 
 use crate::limits::{KEPT_FOR_LEARNERS, MS};
 use crate::protocol::Nanos;
+use crate::protocol::learner::ReplicaComparison;
 use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -28,6 +29,10 @@ pub type ProcessKey = (Role, u16, u64);
 pub struct StatusReport {
     pub at: Nanos,
     pub status: ProcessStatus,
+    /// What congestion control estimates for the path of a leader or client, in bytes per second. 0: unknown.
+    pub path_rate: u64,
+    /// The work at which a learner has failed.
+    pub failed_task: Option<wire::status::LearnerTask>,
     /// The log that the sender belongs to; 0 while it knows none.
     pub log: u32,
     /// Decided instances that the sender lacked, as far as it or an earlier report of another
@@ -124,7 +129,9 @@ pub struct ObservedReplica {
     /// `None` until that report has come.
     pub service: Option<ServiceReport>,
     /// `None` for a service without types.
-    pub comparison: Option<wire::ComparisonReport>,
+    pub comparison: Option<ReplicaComparison>,
+    /// All zeros unless the service is typed.
+    pub failures: wire::FailureReport,
 }
 
 impl ObservedReplica {
@@ -133,6 +140,7 @@ impl ObservedReplica {
         ObservedReplica {
             report,
             service: None,
+            failures: zerocopy::FromZeros::new_zeroed(),
             comparison: None,
             snapshot_error: Some(text).filter(|text| !text.is_empty()),
         }
@@ -149,11 +157,11 @@ impl ObservedReplica {
     }
 
     pub fn is_uncompared(&self) -> bool {
-        self.comparison.is_some_and(|report| report.is_uncompared == 1)
+        self.comparison.is_some_and(|heard| heard.report.is_uncompared == 1)
     }
 
     pub fn has_differing_fields(&self) -> bool {
-        self.comparison.and_then(|report| report.whole_digest()).is_some_and(|whole| whole.differs)
+        self.comparison.and_then(|heard| heard.whole_digest).is_some_and(|whole| whole.differs == 1)
     }
 
     pub fn differs(&self) -> bool {

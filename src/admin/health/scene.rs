@@ -18,7 +18,7 @@ use core::net::{Ipv4Addr, SocketAddr};
 use core::time::Duration;
 use wire::status::{HEARS_LEADER, NEVER, state};
 use wire::{Ballot, Layout, Packet, PositionField, ProcessId, ProcessStatus, ReplicaReport, Role, Stamp};
-use wire::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
+use wire::{Extensions, HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 use zerocopy::{FromZeros, IntoBytes};
 
 pub const S: Nanos = 1_000_000_000;
@@ -235,9 +235,31 @@ impl Scene {
 
     /// Any packet without a tail.
     pub fn packet(&mut self, sender: ProcessId, cluster: u32, log: u32, body: &impl wire::FixedBody) {
+        self.packet_with(sender, cluster, log, body, &[]);
+    }
+
+    /// A report with extensions.
+    pub fn extended(
+        &mut self,
+        (role, id, incarnation): ProcessKey,
+        body: &impl wire::FixedBody,
+        more: Extensions,
+    ) {
+        self.packet_with(ProcessId { role, id, incarnation }, ID, LOG, body, &more.to_bytes());
+    }
+
+    fn packet_with(
+        &mut self,
+        sender: ProcessId,
+        cluster: u32,
+        log: u32,
+        body: &impl wire::FixedBody,
+        tail: &[u8],
+    ) {
         let mut bytes = [0; 1472];
         let layout = Layout { packet: 1472, cluster, trailer: 0 };
-        let length = wire::encode(&mut bytes, layout, sender, Stamp { log, ..Stamp::default() }, body, &[]);
+        let length =
+            wire::encode(&mut bytes, layout, sender, Stamp { log, ..Stamp::default() }, body, &[tail]);
         let key = self.keys.get(&sender.role).copied();
         self.bytes_from(if self.hosts { sender.id as u8 } else { 1 }, key, &bytes[..length]);
     }

@@ -338,6 +338,7 @@ impl<W: Sink> Backup<W> {
         (contents.log_id, contents.level) = (learner.log_id(), log.level);
         (contents.is_whole, contents.sessions) = (is_whole, count_sessions(log));
         contents.decided_until = contents.instances.end;
+        contents.digest = (learner.delivered_until() == contents.instances.end).then(|| learner.digest());
         contents.states = self.states.drain(..).map(|(state, _)| state).collect();
         self.writer.finish(&contents)?;
         self.actions.push_back(Action::Finish(contents));

@@ -63,7 +63,7 @@ fn write(
     length: usize,
     names: &[&str],
 ) -> Contents {
-    let position = Position { log_id: LOG, instance: instances.start, index: 0 };
+    let position = Position::new(LOG, instances.start, 0);
     let stored = |name: &&str| StoredService {
         name: name.parse().unwrap_or_default(),
         position,

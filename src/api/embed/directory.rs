@@ -83,7 +83,7 @@ mod tests {
 
     type Store = SnapshotStore<SnapshotDirectory>;
 
-    const POSITION: Position = Position { log_id: 7, instance: 8, index: 9 };
+    const POSITION: Position = Position::new(7, 8, 9);
 
     fn load(path: &Path) -> io::Result<(Store, String)> {
         let (mut store, mut state) = (Store::new(SnapshotDirectory::lock(path)?), String::new());
@@ -167,7 +167,7 @@ mod tests {
     }
 
     fn save_at(path: &Path, displaced: Displaced, (log_id, instance): (u32, u64), state: &str) {
-        let position = Position { log_id, instance, index: 0 };
+        let position = Position::new(log_id, instance, 0);
         load(path).unwrap().0.save(position, displaced, |to| to.write_all(state.as_bytes())).unwrap();
     }
 

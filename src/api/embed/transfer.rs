@@ -408,7 +408,7 @@ mod tests {
     use std::net::Ipv4Addr;
     use wire::Key;
 
-    const POSITION: Position = Position { log_id: 7, instance: 8, index: 9 };
+    const POSITION: Position = Position::new(7, 8, 9);
 
     fn secrets(cluster: u32, key: Option<(u8, u8)>) -> Secrets {
         let secret = |first| core::array::from_fn(|at| (at as u8).wrapping_mul(37).wrapping_add(first));

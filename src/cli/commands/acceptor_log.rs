@@ -222,6 +222,7 @@ fn dump(dir: &Path, from: u64, out: &mut impl Write) -> Result<ExitCode, OpenErr
             LogRecord::Checkpoint(checkpoint) => checkpoint.until > from,
             LogRecord::Promised { .. }
             | LogRecord::Membership(_)
+            | LogRecord::Peer(_)
             | LogRecord::Settled { .. }
             | LogRecord::Index { .. } => true,
         };

@@ -160,6 +160,7 @@ fn headline(cluster: &ClusterView, now: Nanos) -> String {
         Some(level) if level < wire::level::HIGHEST && !older.is_empty() => {
             format!("; level {level}, held back by {}", abridged(&older))
         }
+        Some(level) if let Some(at) = cluster.rises_at(now) => format!("; level {level} until {at}"),
         Some(level) => format!("; level {level}"),
         None => String::new(),
     };

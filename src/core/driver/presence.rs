@@ -250,7 +250,7 @@ impl Presence {
         let role = packet.sender.role;
         match packet.body {
             // Only people look at it. Those who look have a guard of their own.
-            Body::ProcessStatus(_) => self.me.role != Role::Observer,
+            Body::ProcessStatus(..) => self.me.role != Role::Observer,
             // No role acts on its packets, except that it answers questions.
             _ if role == Role::Observer => !self.is_unicast,
             // Clients do not need each other.

@@ -4,8 +4,8 @@ use super::aligned::Aligned;
 use super::index::{Contents, IndexBlock};
 use super::medium::Features;
 use super::record::{
-    DECIDED, LogCheckpoint, LogMembership, LogRecord, PlaceBody, RECORD_LEN, RawRecord, RecordHeader,
-    RecordKind, TRIMS, padded, parse, split,
+    DECIDED, LogCheckpoint, LogMembership, LogRecord, PeerMark, PlaceBody, RECORD_LEN, RawRecord,
+    RecordHeader, RecordKind, TRIMS, padded, parse, split,
 };
 use super::stamp::PAYLOAD;
 use super::summary::Summary;
@@ -175,6 +175,13 @@ impl Frame {
             self.features.level = self.features.level.max(list.level());
         }
         self.push(RecordKind::Membership, 0, 0, Ballot::ZERO, &standing.body());
+    }
+
+    /// Another voter has come this far. Only a log of level 7 may say so.
+    pub fn peer(&mut self, mark: &PeerMark) {
+        self.summary.take(&LogRecord::Peer(*mark));
+        self.features.level = self.features.level.max(wire::level::HISTORY);
+        self.push(RecordKind::Peer, 0, mark.top, mark.promised, mark.body().as_bytes());
     }
 
     /// The acceptor forgets every instance below, all of them decided. The same frame must hold all

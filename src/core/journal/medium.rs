@@ -2,13 +2,16 @@
 
 use alloc::vec::Vec;
 
-use super::{FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, Trim};
+use super::{
+    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, FORMAT_LEVEL_7,
+    Trim,
+};
 use crate::pure_std::io;
 use wire::Batch;
 
 /// The protocol levels that have a format of their own.
-const LEVEL_FORMATS: [(u8, u32); 4] =
-    [(3, FORMAT_LEVEL_3), (4, FORMAT_LEVEL_4), (5, FORMAT_LEVEL_5), (6, FORMAT_LEVEL_6)];
+const LEVEL_FORMATS: [(u8, u32); 5] =
+    [(3, FORMAT_LEVEL_3), (4, FORMAT_LEVEL_4), (5, FORMAT_LEVEL_5), (6, FORMAT_LEVEL_6), (7, FORMAT_LEVEL_7)];
 
 /// Kinds of batches that an older release would take for damage.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

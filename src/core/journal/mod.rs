@@ -90,14 +90,14 @@ pub use medium::{Features, Medium, SegmentSource};
 pub use prefix::LogPrefix;
 pub use read_only::{ReadOnly, SegmentReader};
 pub use reading::OldBatches;
-pub use record::{LogCheckpoint, LogMembership, LogRecord};
+pub use record::{LogCheckpoint, LogMembership, LogRecord, PeerMark};
 pub use recovery::verify;
 pub use report::{Damage, LogFault, LogPosition, Loss, OpenError, ScanReport};
 pub use reuse::{Reuse, Trim};
 pub use scan::{LogEnd, scan};
 pub use segment::{
-    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, format_marker,
-    format_of, is_readable, owner_of,
+    FORMAT, FORMAT_EXTENDED, FORMAT_LEVEL_3, FORMAT_LEVEL_4, FORMAT_LEVEL_5, FORMAT_LEVEL_6, FORMAT_LEVEL_7,
+    format_marker, format_of, is_readable, owner_of,
 };
 pub use stamp::Stamp;
 
@@ -141,6 +141,8 @@ pub struct OpenedLog {
     pub segment_len: u64,
     /// See [`ScanReport::level_2`].
     pub level_2: bool,
+    /// See [`ScanReport::level`].
+    pub level: u8,
     /// The directory has had records that it no longer holds, because they are trimmed or lost.
     pub has_past: bool,
 }

@@ -3,6 +3,8 @@
 use super::LogPosition;
 use super::index::IndexBlock;
 use core::fmt;
+use core::net::SocketAddr;
+use wire::address::{AddressField, address_field, address_of};
 use wire::{Ballot, BallotField, Batch, LIST_MAX, LIVES_MAX, Life, MemberList};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
@@ -46,10 +48,11 @@ pub enum RecordKind {
     Checkpoint = 6,
     Settled = 7,
     Index = 8,
+    Peer = 9,
 }
 
 impl RecordKind {
-    const ALL: [RecordKind; 8] = [
+    const ALL: [RecordKind; 9] = [
         RecordKind::Promised,
         RecordKind::Accepted,
         RecordKind::Decided,
@@ -58,6 +61,7 @@ impl RecordKind {
         RecordKind::Checkpoint,
         RecordKind::Settled,
         RecordKind::Index,
+        RecordKind::Peer,
     ];
 
     pub fn from_log(number: u8) -> Option<RecordKind> {
@@ -84,6 +88,49 @@ pub struct LogMembership {
     pub helped: heapless::Vec<u64, LIVES_MAX>,
     /// The member list, whose voters the lives belong to. `None`: the cluster has its founders.
     pub members: Option<MemberList>,
+}
+
+/// The most that another voter has announced. See [`crate::protocol::safety::marks`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct PeerMark {
+    pub id: u16,
+    pub log: u32,
+    /// The incarnation that has announced it.
+    pub start: u64,
+    /// Where that start ran. With multicast the port is 0, because each start has another one.
+    pub site: SocketAddr,
+    pub life: u64,
+    pub promised: Ballot,
+    /// One past the highest instance that the voter may have accepted.
+    pub top: u64,
+}
+
+/// The body of a record with a [`PeerMark`], whose promise and top are in the header.
+#[derive(Clone, Copy, Debug, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
+#[repr(C)]
+pub(super) struct PeerBody {
+    start: U64,
+    life: U64,
+    log: U32,
+    id: U16,
+    port: U16,
+    address: AddressField,
+}
+
+impl PeerMark {
+    /// Bytes of the body of its record.
+    pub const BODY_LEN: usize = size_of::<PeerBody>();
+
+    pub(super) fn body(&self) -> PeerBody {
+        PeerBody {
+            start: self.start.into(),
+            life: self.life.into(),
+            log: self.log.into(),
+            id: self.id.into(),
+            port: self.site.port().into(),
+            address: address_field(self.site.ip()),
+        }
+    }
 }
 
 /// A checkpoint that the log holds.
@@ -153,6 +200,8 @@ pub enum LogRecord<'a> {
     Decided { until: u64 },
     /// The acceptor's log and the known lives have changed.
     Membership(LogMembership),
+    /// Another voter has come this far.
+    Peer(PeerMark),
     /// The acceptor forgets every instance below `until`, all of them decided. Segments with lower
     /// numbers than `segment` may be gone.
     Trimmed { until: u64, segment: u64 },
@@ -297,6 +346,19 @@ pub(super) fn parse<'a>(raw: &RawRecord<'a>) -> Option<LogRecord<'a>> {
             let place = LogPosition { segment: body.segment.get(), offset: body.offset.get() };
             LogRecord::Settled { until: instance, place }
         }
+        RecordKind::Peer => {
+            let PeerBody { start, life, log, id, port, address } =
+                PeerBody::read_from_bytes(body).ok().filter(|_| whole)?;
+            LogRecord::Peer(PeerMark {
+                id: id.get(),
+                log: log.get(),
+                start: start.get(),
+                site: SocketAddr::new(address_of(address), port.get()),
+                life: life.get(),
+                promised: ballot,
+                top: instance,
+            })
+        }
         RecordKind::Index => {
             let blocks = <[IndexBlock]>::ref_from_bytes(body).ok().filter(|_| whole)?;
             LogRecord::Index { segment: instance, blocks }
@@ -316,6 +378,9 @@ impl fmt::Display for LogRecord<'_> {
             }
             LogRecord::Damaged { instance, ballot, decided } => {
                 write!(f, "accepted i{instance} of {ballot}: DAMAGED{}", known(decided))
+            }
+            LogRecord::Peer(PeerMark { id, life, promised, top, .. }) => {
+                write!(f, "heard A{id} life {} promised {promised} top {top}", Life(*life))
             }
             LogRecord::Decided { until } => write!(f, "decided<{until}"),
             LogRecord::Trimmed { until, segment } => write!(f, "trimmed<{until} segments<{segment}"),

@@ -82,7 +82,13 @@ impl<M: Medium> Journal<M> {
         journal.delete_below(journal.summary.first_needed_segment().min(journal.segment));
         let (volume, segment_len) = (journal.volume(), journal.medium.segment_len());
         let has_past = report.lost() || numbers.first().is_some_and(|first| *first > 1);
-        memory.opened(OpenedLog { volume, segment_len, level_2: report.level_2, has_past });
+        memory.opened(OpenedLog {
+            volume,
+            segment_len,
+            level_2: report.level_2,
+            level: report.level,
+            has_past,
+        });
         Ok((journal, report))
     }
 

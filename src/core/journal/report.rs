@@ -194,11 +194,11 @@ impl fmt::Display for OpenError {
                 "this directory holds the log of {found}, but this process is {expected}; name another \
                  directory, or go back to the groups, acceptors and mtu that it was written with"
             ),
-            OpenError::Version { found } if *found > super::FORMAT_LEVEL_6 => write!(
+            OpenError::Version { found } if *found > super::FORMAT_LEVEL_7 => write!(
                 f,
                 "a newer release wrote this log: it has format {found}, and this program knows formats up to {}; \
                  nothing was changed, so install the newer release again",
-                super::FORMAT_LEVEL_6
+                super::FORMAT_LEVEL_7
             ),
             OpenError::Version { found } => write!(
                 f,

@@ -18,8 +18,10 @@ pub const FORMAT_LEVEL_3: u32 = 10;
 pub const FORMAT_LEVEL_4: u32 = 11;
 /// The same for level 5.
 pub const FORMAT_LEVEL_5: u32 = 12;
-/// The same for level 6. It is the newest format.
+/// The same for level 6.
 pub const FORMAT_LEVEL_6: u32 = 13;
+/// The same for level 7, with the marks of peers. It is the newest format.
+pub const FORMAT_LEVEL_7: u32 = 14;
 /// A flag of a header: an earlier segment had a batch of protocol level 2. Format 2 used the bit below.
 pub(super) const LEVEL_2: u16 = 2;
 /// No segment has more bytes.
@@ -38,7 +40,7 @@ pub fn format_marker(format: u32) -> [u8; SECTOR] {
 
 /// Returns whether this program can read a segment of this format.
 pub fn is_readable(format: u32) -> bool {
-    format == format2::FORMAT || (FORMAT..=FORMAT_LEVEL_6).contains(&format)
+    format == format2::FORMAT || (FORMAT..=FORMAT_LEVEL_7).contains(&format)
 }
 
 /// The first sector of a segment. It is durable before the first frame of the segment is written.

@@ -7,11 +7,11 @@
 //! whole log.
 
 use super::index::LogIndex;
-use super::record::{LogCheckpoint, LogMembership, LogRecord};
+use super::record::{LogCheckpoint, LogMembership, LogRecord, PeerMark};
 use super::{Frame, LogPosition, SECTOR};
 use crate::limits::{CHECKPOINTS_KEPT, SEGMENT_SUMMARY};
 use alloc::collections::VecDeque;
-use wire::Ballot;
+use wire::{Ballot, LIVES_MAX};
 
 /// How long the summary of a segment of this length may be, in bytes. In a short segment there is no
 /// room for one.
@@ -32,6 +32,8 @@ pub struct Summary {
     /// Those to which the acceptor may trim its log, ascending.
     pub checkpoints: VecDeque<LogCheckpoint>,
     pub latest_checkpoint: Option<LogCheckpoint>,
+    /// The latest mark of each peer, the newest last.
+    pub peers: heapless::Vec<PeerMark, LIVES_MAX>,
 }
 
 impl Summary {
@@ -45,6 +47,7 @@ impl Summary {
             LogRecord::Membership(membership) => self.membership = Some(membership.clone()),
             LogRecord::Trimmed { until, segment } => self.trim(*until, *segment),
             LogRecord::Checkpoint(checkpoint) => self.checkpoint(*checkpoint),
+            LogRecord::Peer(mark) => self.peer(*mark),
             LogRecord::Settled { .. } | LogRecord::Index { .. } => {}
         }
     }
@@ -58,7 +61,17 @@ impl Summary {
         }
         let checkpoints = later.checkpoints.iter().chain(&later.latest_checkpoint);
         checkpoints.for_each(|checkpoint| self.checkpoint(*checkpoint));
+        later.peers.iter().for_each(|mark| self.peer(*mark));
         self.trim(later.trimmed.0, later.trimmed.1);
+    }
+
+    /// The oldest mark gives way, because it belongs to a voter that has left.
+    fn peer(&mut self, mark: PeerMark) {
+        self.peers.retain(|known| known.id != mark.id);
+        if self.peers.is_full() {
+            self.peers.remove(0);
+        }
+        self.peers.push(mark).expect("there is room");
     }
 
     fn trim(&mut self, until: u64, segment: u64) {
@@ -103,6 +116,7 @@ impl Summary {
         let mut frame = Frame::with_capacity(0);
         frame.promised(self.promised);
         frame.standing(membership);
+        self.peers.iter().for_each(|mark| frame.peer(mark));
         frame.decided(self.decided_until);
         if self.trimmed.0 > 0 {
             frame.trimmed(self.trimmed.0);

@@ -21,6 +21,10 @@ pub fn print(output: &mut Vec<u8>, origin: &ValueOrigin, value: &[u8]) {
     print_decimal(output, position.instance);
     output.push(b'.');
     print_decimal(output, position.index.into());
+    if position.digest != 0 {
+        output.push(b'.');
+        print_hex(output, &position.digest.to_be_bytes());
+    }
     output.extend_from_slice(br#"","client":"#);
     print_decimal(output, client.into());
     output.extend_from_slice(br#","session":""#);
@@ -87,7 +91,8 @@ mod tests {
     #[test]
     fn numbers_look_as_they_do_everywhere_else() {
         for number in (0..20).flat_map(|power| [10_u64.pow(power) - 1, 10_u64.pow(power)]).chain([u64::MAX]) {
-            let position = Position { log_id: number as u32, instance: number, index: number as u32 };
+            let position =
+                Position { log_id: number as u32, instance: number, index: number as u32, digest: number };
             let (client, mut line) = (number as u16, Vec::new());
             print(&mut line, &ValueOrigin { position, client, session: number, sequence: number }, b"\xff\n");
             let origin = format!(r#""position":"{position}","client":{client},"session":"{number:016x}""#);

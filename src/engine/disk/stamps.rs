@@ -1,7 +1,8 @@
 //! The files that hold a directory's [stamp and markers](paxos_core::start).
 //!
 //! ```text
-//! DIR/stamp                     IDENTITY NUMBER, and a line for the predecessor
+//! DIR/stamp                     IDENTITY NUMBER, a line for the predecessor, and one for the time of an
+//!                               upgrade. Release 0.10.0 drops that line, so a rollback resets the time
 //! paxos-founded/node-….volume   mount point, mounted directory, file system's id, IDENTITY NUMBER,
 //!                               and the file system's birth time if it has one; 0.7.0 ignores that line
 //! paxos-founded/node-….mount    the first two of those lines, as release 0.6.0 writes them
@@ -29,7 +30,7 @@ use crate::clock::random;
 use crate::conf::package::Package;
 use crate::conf::rewrite::replace_file;
 use crate::system::disk::{file_system_id, mounts_of};
-use paxos_core::start::{DirectoryStamp, Generation, Predecessor, VolumeState};
+use paxos_core::start::{DirectoryStamp, Generation, Predecessor, StartFacts, VolumeState};
 use std::path::{Path, PathBuf};
 use std::time::UNIX_EPOCH;
 use std::{fs, io};
@@ -40,7 +41,7 @@ const FORMER_EXTENSION: &str = "mount";
 
 /// Tells the next start that the operator has chosen this directory, whatever the markers say.
 pub fn mark_chosen(data: &Path) -> io::Result<()> {
-    write_stamp(data, DirectoryStamp::chosen(random()))
+    write(data, DirectoryStamp::chosen(random()), None)
 }
 
 pub(super) fn read_stamp(data: &Path) -> Option<DirectoryStamp> {
@@ -55,13 +56,29 @@ pub(super) fn read_stamp(data: &Path) -> Option<DirectoryStamp> {
     Some(DirectoryStamp { generation, replaces })
 }
 
+/// See [`paxos_core::protocol::safety::memory::Memory::upgraded_at_s`].
+pub(super) fn read_upgrade_time(data: &Path) -> Option<u64> {
+    fs::read_to_string(data.join(STAMP)).ok()?.lines().nth(2)?.strip_prefix("upgraded ")?.parse().ok()
+}
+
+/// Stores what [`read_upgrade_time`] returns.
+pub(super) fn write_upgrade_time(data: &Path, at_s: Option<u64>) -> io::Result<()> {
+    let first = || StartFacts { marker: None, stamp: None, has_log: true }.next_stamp(random());
+    write(data, read_stamp(data).unwrap_or_else(first), at_s)
+}
+
 pub(super) fn write_stamp(data: &Path, stamp: DirectoryStamp) -> io::Result<()> {
+    write(data, stamp, read_upgrade_time(data))
+}
+
+fn write(data: &Path, stamp: DirectoryStamp, upgraded_at_s: Option<u64>) -> io::Result<()> {
     let former = match stamp.replaces {
         Predecessor::None => "none".into(),
         Predecessor::Any => "any".into(),
         Predecessor::Only(former) => format_generation(former),
     };
-    let text = format!("{}\nreplaces {former}\n", format_generation(stamp.generation));
+    let upgrade = upgraded_at_s.map_or_default(|at| format!("upgraded {at}\n"));
+    let text = format!("{}\nreplaces {former}\n{upgrade}", format_generation(stamp.generation));
     replace_file(&data.join(STAMP), &text).map(drop)
 }
 
@@ -187,6 +204,9 @@ mod tests {
             let stamp = DirectoryStamp { generation: GENERATION, replaces };
             write_stamp(data.path(), stamp).unwrap();
             assert_eq!(read_stamp(data.path()), Some(stamp));
+            write_upgrade_time(data.path(), Some(77)).unwrap();
+            write_stamp(data.path(), stamp).unwrap();
+            assert_eq!((read_stamp(data.path()), read_upgrade_time(data.path())), (Some(stamp), Some(77)));
         }
     }
 

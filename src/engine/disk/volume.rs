@@ -2,7 +2,7 @@
 
 use super::founded::marker_stems;
 use super::history;
-use super::stamps::{VolumeMarker, read_stamp, write_stamp};
+use super::stamps::{VolumeMarker, read_stamp, read_upgrade_time, write_stamp, write_upgrade_time};
 use super::storage::Unopened;
 use crate::clock::random;
 use crate::conf::Conf;
@@ -95,6 +95,18 @@ impl DataVolume {
             Clearance::Wait => unreachable!("the examination has failed"),
         }
         Ok(Some(PendingStamp { clearance, volume: self.clone(), stamp }))
+    }
+
+    /// See [`paxos_core::protocol::safety::memory::Memory::upgraded_at_s`].
+    pub fn upgrade_time(&self) -> Option<u64> {
+        read_upgrade_time(&self.data)
+    }
+
+    /// If this fails, the next start begins the time for a rollback anew.
+    pub fn record_upgrade_time(&self, at_s: Option<u64>) {
+        if let Err(error) = write_upgrade_time(&self.data, at_s) {
+            log::warn!(target: "paxos", "data: {}: the acceptor cannot record the time of its upgrade: {error}", self.data.display());
+        }
     }
 
     fn examine(&self, has_log: bool) -> Result<(StartFacts, Vec<VolumeMarker>), AbsentVolume> {

@@ -6,6 +6,8 @@
 //!
 //! There are two such bookmarks. The latest is written in every turn without a sync, and holds as long
 //! as the system stays up. The other follows a sync of the output, and serves after a power failure.
+//!
+//! From level 7 on, the digests of their positions follow.
 
 use super::checksum_file::ChecksumFile;
 use paxos_core::protocol::json_line::JSON_LOG_ID;
@@ -24,6 +26,8 @@ use zerocopy::{FromBytes, Immutable, IntoBytes};
 const SYNC_PERIOD: Duration = Duration::from_secs(1);
 /// The version of [`Record`] seeds its checksum.
 const VERSION: u64 = 1;
+/// Bytes of the longest `FILE.position`.
+const RECORDS_LEN: usize = size_of::<Record>() + size_of::<Digests>();
 
 /// The values from `position` on belong at `offset`.
 #[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable)]
@@ -50,6 +54,23 @@ struct Record {
     synced: Bookmark,
 }
 
+/// Follows the [`Record`] in the same sector. Release 0.10 refuses such a file, so it is written only once a
+/// position has a digest. A power failure may keep the record and lose this, so it has its own checksum.
+#[derive(Clone, Copy, Default, FromBytes, IntoBytes, Immutable)]
+#[repr(C)]
+struct Digests {
+    /// The record's checksum seeds it.
+    checksum: U64,
+    latest: U64,
+    synced: U64,
+}
+
+impl Digests {
+    fn checksum(&self, record: &Record) -> u64 {
+        wire::checksum(record.checksum.get(), &self.as_bytes()[size_of::<U64>()..])
+    }
+}
+
 impl Bookmark {
     fn position(&self) -> Option<Position> {
         (self.has_position != 0).then(|| self.position.into())
@@ -67,6 +88,7 @@ pub struct OutputFile {
     file: File,
     record_file: File,
     record: Record,
+    digests: Option<Digests>,
     checksums: ChecksumFile,
     /// The bytes of the file that this run has yet to produce again.
     repeated: std::ops::Range<u64>,
@@ -83,7 +105,7 @@ impl OutputFile {
     /// [`ErrorKind::InvalidData`] when the file cannot be continued.
     pub fn open(path: &Path, format: ValueFormat, appends: bool) -> io::Result<OutputFile> {
         let mut file = open_output(path)?;
-        let (record_file, record) = open_record(path)?;
+        let (record_file, record, mut digests) = open_record(path)?;
         let (metadata, boot, is_json) = (file.metadata()?, boot(), u8::from(format == ValueFormat::Json));
         let first =
             Bookmark { offset: if appends { metadata.len() } else { 0 }.into(), ..Bookmark::default() };
@@ -100,7 +122,8 @@ impl OutputFile {
         if record.is_json != is_json {
             return Err(invalid("it was written with another --format".into()));
         }
-        let bookmark = if boot != 0 && record.boot == boot { record.latest } else { record.synced };
+        let is_same_boot = boot != 0 && record.boot == boot;
+        let bookmark = if is_same_boot { record.latest } else { record.synced };
         let may_have_more = record.is_writing != 0 || bookmark.offset != record.latest.offset;
         let target = fs::canonicalize(path)?;
         let renamed = (record.inode != metadata.ino())
@@ -112,6 +135,9 @@ impl OutputFile {
         let metadata = file.metadata()?;
         if metadata.len() >= bookmark.offset.get() {
             record.latest = bookmark;
+            if let Some(digests) = digests.as_mut().filter(|_| !is_same_boot) {
+                digests.latest = digests.synced;
+            }
         } else if metadata.len() > 0 {
             return Err(shortened(path, metadata.len(), bookmark.offset.get()));
         } else {
@@ -125,12 +151,15 @@ impl OutputFile {
         }
         (record.boot, record.inode) = (boot.into(), metadata.ino().into());
         let repeated = record.latest.offset.get()..metadata.len();
+        let digest = digests.map_or(0, |digests| digests.latest.get());
+        let position = record.latest.position().map(|position| Position { digest, ..position });
         let mut output = OutputFile {
             path: path.into(),
             file,
             record_file,
             record,
-            checksums: ChecksumFile::open(path, record.latest.position()),
+            digests,
+            checksums: ChecksumFile::open(path, position),
             repeated,
             column: 0,
             synced_at: Instant::now(),
@@ -143,10 +172,11 @@ impl OutputFile {
 
     /// Where the learner must start. `None`: this is its first run.
     pub fn position(&self) -> Option<Position> {
-        self.record.latest.position()
+        let digest = self.digests.map_or(0, |digests| digests.latest.get());
+        self.record.latest.position().map(|position| Position { digest, ..position })
     }
 
-    /// That position with the checksum of its batch, unless an earlier release has stored it.
+    /// At level 6, that position with the checksum of its batch, unless an earlier release has stored it.
     pub fn checksum(&self) -> Option<(Position, u64)> {
         self.checksums.latest()
     }
@@ -229,6 +259,9 @@ impl OutputFile {
         if let Some(position) = position.filter(|position| length > 0 || self.position() != Some(*position)) {
             let offset = self.record.latest.offset + length as u64;
             self.record.latest = Bookmark { has_position: 1, position: position.into(), offset };
+            if position.digest != 0 || self.digests.is_some() {
+                self.digests.get_or_insert_default().latest = position.digest.into();
+            }
             self.record.is_writing = u8::from(!self.repeated.is_empty());
             // `copytruncate` may have emptied the file during this turn. Later, the part that was written
             // since would look like an older copy.
@@ -249,8 +282,12 @@ impl OutputFile {
         self.file.sync_data()?;
         self.checksums.sync();
         self.record.synced = self.record.latest;
+        self.digests.iter_mut().for_each(|digests| digests.synced = digests.latest);
         self.save()?;
         self.record_file.sync_data()?;
+        if self.position().is_some_and(|position| position.digest != 0) {
+            self.checksums.remove();
+        }
         self.synced_at = Instant::now();
         Ok(())
     }
@@ -280,7 +317,12 @@ impl OutputFile {
 
     fn save(&mut self) -> io::Result<()> {
         self.record.checksum = self.record.checksum().into();
-        self.record_file.write_all_at(self.record.as_bytes(), 0)
+        let mut bytes = heapless::Vec::<u8, RECORDS_LEN>::from_iter(self.record.as_bytes().iter().copied());
+        if let Some(digests) = self.digests {
+            let digests = Digests { checksum: digests.checksum(&self.record).into(), ..digests };
+            bytes.extend(digests.as_bytes().iter().copied());
+        }
+        self.record_file.write_all_at(&bytes, 0)
     }
 }
 
@@ -300,7 +342,7 @@ fn open_output(path: &Path) -> io::Result<File> {
 }
 
 /// Locks and reads the `FILE.position` of this output.
-fn open_record(output: &Path) -> io::Result<(File, Option<Record>)> {
+fn open_record(output: &Path) -> io::Result<(File, Option<Record>, Option<Digests>)> {
     let mut path = output.as_os_str().to_owned();
     path.push(".position");
     let mut file =
@@ -310,13 +352,20 @@ fn open_record(output: &Path) -> io::Result<(File, Option<Record>)> {
         _ => error.into(),
     })?;
     let mut bytes = Vec::new();
-    (&mut file).take(size_of::<Record>() as u64 + 1).read_to_end(&mut bytes)?;
-    match Record::read_from_bytes(&bytes).ok().filter(|record| record.checksum == record.checksum()) {
-        None if !bytes.is_empty() => Err(invalid(format!(
+    (&mut file).take(RECORDS_LEN as u64 + 1).read_to_end(&mut bytes)?;
+    if bytes.is_empty() {
+        return Ok((file, None, None));
+    }
+    match Record::read_from_prefix(&bytes).ok().filter(|(record, _)| record.checksum == record.checksum()) {
+        Some((record, [])) => Ok((file, Some(record), None)),
+        Some((record, rest)) if let Ok(digests) = Digests::read_from_bytes(rest) => {
+            let is_intact = digests.checksum == digests.checksum(&record);
+            Ok((file, Some(record), Some(if is_intact { digests } else { Digests::default() })))
+        }
+        _ => Err(invalid(format!(
             "{} is damaged; remove it, and say with --after where the output ends",
             path.display()
         ))),
-        record => Ok((file, record)),
     }
 }
 

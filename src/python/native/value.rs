@@ -2,17 +2,33 @@
 
 use crate::statics;
 use paxos::{Position, Value};
-use pyo3::ffi;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyInt, PyTuple, PyType};
+use pyo3::{ffi, intern};
 
-/// A position as Python passes it: log id, instance and index.
-pub type PositionFields = (u32, u64, u32);
+/// A position as Python passes it: a tuple of log id, instance and index, whose digest is an attribute.
+#[derive(Clone, Copy)]
+pub struct PositionFields(Position);
+
+impl FromPyObject<'_, '_> for PositionFields {
+    type Error = PyErr;
+
+    fn extract(object: Borrowed<'_, '_, PyAny>) -> PyResult<PositionFields> {
+        let (log_id, instance, index) = object.extract()?;
+        let digest = object.getattr_opt(intern!(object.py(), "digest"))?;
+        let digest = digest.map_or(Ok(0), |digest| digest.extract())?;
+        Ok(PositionFields(Position { log_id, instance, index, digest }))
+    }
+}
 
 pub fn position(py: Python<'_>, position: Position) -> PyResult<Bound<'_, PyAny>> {
-    let Position { log_id, instance, index } = position;
+    let Position { log_id, instance, index, digest } = position;
     let fields = [log_id.into(), instance, index.into()].map(|number| integer(py, number));
-    named_tuple(statics::get(py).position.bind(py), fields)
+    let tuple = named_tuple(statics::get(py).position.bind(py), fields)?;
+    if digest != 0 {
+        tuple.setattr(intern!(py, "digest"), digest)?;
+    }
+    Ok(tuple)
 }
 
 pub fn value<'py>(py: Python<'py>, value: &Value<'_>) -> PyResult<Bound<'py, PyAny>> {
@@ -51,6 +67,11 @@ fn refill(tuple: &Bound<'_, PyAny>, last: &Value<'_>, next: &Value<'_>) -> bool 
             return false;
         }
         if last.position.instance != next.position.instance {
+            let digest =
+                Bound::from_borrowed_ptr(py, position).setattr(intern!(py, "digest"), next.position.digest);
+            if digest.is_err() {
+                return false;
+            }
             ffi::PyTuple_SetItem(position, 1, integer(py, next.position.instance).into_ptr());
         }
         ffi::PyTuple_SetItem(position, 2, integer(py, next.position.index.into()).into_ptr());
@@ -74,7 +95,7 @@ fn named_tuple<'py, const N: usize>(
     if let Some(new) = &statics::get(py).new {
         return new.bind(py).call1((class, PyTuple::new(py, fields)?));
     }
-    // SAFETY: the class is one of ours, which derive from `tuple` and add no attributes. This is what
+    // SAFETY: the class is one of ours, which derive from `tuple`. This is what
     // `tuple.__new__` does for them: it allocates N empty places, and fills each before anybody sees them.
     unsafe {
         let tuple = Bound::from_owned_ptr_or_err(py, ffi::PyType_GenericAlloc(class.as_type_ptr(), N as _))?;
@@ -85,8 +106,8 @@ fn named_tuple<'py, const N: usize>(
     }
 }
 
-pub fn position_of((log_id, instance, index): PositionFields) -> Position {
-    Position { log_id, instance, index }
+pub fn position_of(PositionFields(position): PositionFields) -> Position {
+    position
 }
 
 #[pyfunction]

@@ -231,7 +231,7 @@ class Adapter:
         with self.lock:
             try:
                 last = self.machine.position()
-                return None if last is None else _checked(Position(*last))
+                return None if last is None else _checked(last if isinstance(last, Position) else Position(*last))
             except BaseException as error:
                 self.fail("position", error)
 
@@ -387,7 +387,7 @@ def _checked_versions(versions: object) -> tuple[int, int] | None:
 
 
 def _checked(position: Position) -> Position:
-    fields = (position.log_id, 32), (position.instance, 64), (position.index, 32)
+    fields = (position.log_id, 32), (position.instance, 64), (position.index, 32), (position.digest, 64)
     if not all(isinstance(number, int) and 0 <= number < 2**bits for number, bits in fields):
         raise ValueError(f"position() returned {position!r}, which no command has")
     return position

@@ -5,6 +5,7 @@ from __future__ import annotations
 import builtins
 import hashlib
 import os
+import re
 from typing import TYPE_CHECKING, NamedTuple, Union
 from uuid import UUID
 
@@ -12,23 +13,44 @@ if TYPE_CHECKING:
     from typing_extensions import Buffer
 
 Path = Union[str, "os.PathLike[str]"]
+_POSITION = re.compile(r"([0-9a-f]+)\.(\d+)\.(\d+)(?:\.([0-9a-f]{16}))?", re.IGNORECASE)
 
 
-class Position(NamedTuple):
-    """The place of a value in the order, the same for all learners."""
-
+class _Place(NamedTuple):
     log_id: int
     instance: int
     index: int  # type: ignore[assignment]  # hides tuple.index
 
+
+class Position(_Place):
+    """The place of a value in the order, the same for all learners.
+
+    To resume after it, store str(position). That text also has the digest, which the tuple of three
+    numbers lacks.
+    """
+
+    digest = 0
+    """Stands for the log up to this place. Whoever resumes here stops if the log has another one, as after
+    disks went back to snapshots. It is 0 below protocol level 7. Equality and order ignore it."""
+
+    def __new__(cls, log_id: int, instance: int, index: int, digest: int = 0) -> Position:  # noqa: PYI034
+        position = super().__new__(cls, log_id, instance, index)
+        if digest:
+            position.digest = digest
+        return position
+
     def __str__(self) -> str:
-        return f"{self.log_id:08x}.{self.instance}.{self.index}"
+        place = f"{self.log_id:08x}.{self.instance}.{self.index}"
+        return f"{place}.{self.digest:016x}" if self.digest else place
 
     @staticmethod
     def parse(text: str) -> Position:
         """Reads what str() has made."""
-        log_id, instance, index = text.split(".")
-        return Position(int(log_id, 16), int(instance), int(index))
+        parts = _POSITION.fullmatch(text.strip())
+        if parts is None:
+            raise ValueError(f"{text!r} is not a position, such as 5f3c09aa.17.3.9c1e44d07b52a6f8")
+        log_id, instance, index, digest = parts.groups("0")
+        return Position(int(log_id, 16), int(instance), int(index), int(digest, 16))
 
 
 class Value(NamedTuple):

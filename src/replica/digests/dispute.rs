@@ -65,7 +65,7 @@ mod tests {
     const ME: u16 = 3;
 
     fn at(instance: u64) -> Position {
-        Position { log_id: 7, instance, index: 0 }
+        Position::new(7, instance, 0)
     }
 
     fn hear(digests: &mut Digests, now: Nanos, (id, instance, digest): (u16, u64, u64)) {

@@ -6,7 +6,7 @@ use core::task::Waker;
 const KEPT: usize = 12 * OVERHEAD;
 
 fn origin(log_id: u32, session: u64, instance: u64) -> ValueOrigin {
-    ValueOrigin { position: Position { log_id, instance, index: 0 }, client: 1, session, sequence: instance }
+    ValueOrigin { position: Position::new(log_id, instance, 0), client: 1, session, sequence: instance }
 }
 
 fn emit(tail: &mut EventTail, origin: ValueOrigin, keys: &[&str]) {

@@ -42,11 +42,11 @@ impl<'a> Note<'a> {
         Some(match take_number(from)? {
             FAILED => Note::Failed(take_step(from)?),
             REJECTED => Note::Rejected(take_step(from)?),
-            LEFT => Note::Left(Position {
-                log_id: take_number(from)?.try_into().ok()?,
-                instance: take_number(from)?,
-                index: take_number(from)?.try_into().ok()?,
-            }),
+            LEFT => Note::Left(Position::new(
+                take_number(from)?.try_into().ok()?,
+                take_number(from)?,
+                take_number(from)?.try_into().ok()?,
+            )),
             PASSED => Note::Passed(take_step(from)?),
             VOID => Note::Void { step: take_step(from)?, first_vote: take_id(from)?, reply: from },
             _ => return None,
@@ -59,7 +59,7 @@ impl<'a> Note<'a> {
         match self {
             Note::Failed(step) => put_step(&mut text, FAILED, step),
             Note::Rejected(step) => put_step(&mut text, REJECTED, step),
-            Note::Left(Position { log_id, instance, index }) => {
+            Note::Left(Position { log_id, instance, index, .. }) => {
                 put_numbers(&mut text, [LEFT, log_id.into(), instance, index.into()]);
             }
             Note::Passed(step) => put_step(&mut text, PASSED, step),
@@ -103,7 +103,7 @@ mod tests {
     #[test]
     fn only_its_own_service_reads_a_note_and_only_a_whole_one() {
         let (own, other) = ("shop".parse().unwrap(), ServiceName::NONE);
-        let left = Note::Left(Position { log_id: 8, instance: 9, index: 10 });
+        let left = Note::Left(Position::new(8, 9, 10));
         for note in [Note::Failed(STEP), Note::Rejected(STEP), left, Note::Passed(STEP), VOID_NOTE] {
             let text = note.write(own);
             assert_eq!((Note::parse(own, &text), Note::parse(other, &text)), (Some(note), None));

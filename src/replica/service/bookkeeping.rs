@@ -197,7 +197,7 @@ impl Bookkeeping {
         let (from, mut result) = (&mut records, None::<(Bookkeeping, Position)>);
         while !from.is_empty() {
             let (log_id, instance) = (take_number(from)?.try_into().ok()?, take_number(from)?);
-            let position = Position { log_id, instance, index: take_number(from)?.try_into().ok()? };
+            let position = Position::new(log_id, instance, take_number(from)?.try_into().ok()?);
             let bookkeeping = match (take_number(from)?, take_bytes(from)?) {
                 (WHOLE, body) => Bookkeeping::parse(body)?,
                 (kind, body) => result?.0.changed(kind, body)?,

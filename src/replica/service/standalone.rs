@@ -97,7 +97,7 @@ impl<M: Machine> Standalone<M> {
     }
 
     fn origin(&self) -> ValueOrigin {
-        let position = Position { log_id: 1, instance: self.values, index: 0 };
+        let position = Position::new(1, self.values, 0);
         ValueOrigin { position, client: 1, session: 1, sequence: self.values }
     }
 

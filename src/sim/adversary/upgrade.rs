@@ -30,7 +30,7 @@ impl Adversary {
             if restarts {
                 self.upgrade();
             }
-            self.say(format!("programs have level {}", level::HIGHEST));
+            self.start_this_release();
             self.cluster.has_low_log = false;
             self.say("calm");
             if !restarts {
@@ -40,6 +40,13 @@ impl Adversary {
         } else if self.chance.percent(40) {
             self.say("programs have any level"); // Every restart upgrades a process, or rolls it back.
         }
+    }
+
+    /// Its leaders raise a log to the lowest live level at once, and further when the time for a rollback is over.
+    fn start_this_release(&mut self) {
+        self.say(format!("programs have levels {} to {}", level::LOWEST, level::HIGHEST));
+        let seconds = self.chance.pick(&[1, 5, 20, 600_000]);
+        self.say(format!("rollbacks are possible for {seconds}s"));
     }
 
     /// Upgrades in the middle of the procedure that has just begun, sometimes.
@@ -60,7 +67,7 @@ impl Adversary {
             self.next_client("200 values of 1400 bytes");
             self.wait_out(500);
         }
-        self.say(format!("programs have level {}", level::HIGHEST));
+        self.start_this_release();
         for _ in 0..self.chance.pick(&[1, 1, 2, 3]) {
             self.say("crash proposers");
             self.revive("proposer", 1..=self.cluster.proposers);

@@ -2,8 +2,8 @@
 
 use super::Checked;
 use crate::failure::hold;
-use paxos_core::journal::LogRecord;
 use paxos_core::journal::frame::FrameHeader;
+use paxos_core::journal::{LogRecord, PeerMark};
 use paxos_core::protocol::safety::membership::Membership;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::quorum::lives;
@@ -32,6 +32,8 @@ pub struct Shadow {
     helped: Vec<u64>,
     /// The epoch of the voters whose lives these are.
     voters_epoch: u16,
+    /// By acceptor: the most that it has heard from that one.
+    marks: BTreeMap<u16, PeerMark>,
 }
 
 impl Shadow {
@@ -75,11 +77,20 @@ impl Shadow {
                 self.accepted = self.accepted.split_off(&until);
             }
             LogRecord::Decided { until } => self.decided_until = self.decided_until.max(until),
+            LogRecord::Peer(mark) => _ = self.marks.insert(mark.id, mark),
             LogRecord::Damaged { .. }
             | LogRecord::Checkpoint(_)
             | LogRecord::Settled { .. }
             | LogRecord::Index { .. } => {}
         });
+    }
+
+    pub fn life(&self) -> u64 {
+        self.life
+    }
+
+    pub fn mark_of(&self, peer: u16) -> Option<&PeerMark> {
+        self.marks.get(&peer)
     }
 
     /// Whether it knows of a later life of the `at`-th acceptor than the one on that one's own disk.

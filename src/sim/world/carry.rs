@@ -133,6 +133,9 @@ impl World {
 
     fn check_sent(&mut self, host: &Host, sender: &RoleState, packet: &Packet<'_>) -> Result<(), Failure> {
         self.check_dissent(packet)?;
+        if self.check_spoiled_life(packet)? {
+            return Ok(());
+        }
         if host.is_copy {
             if packet.kind == Kind::Phase1b {
                 self.count("stale disk promised");

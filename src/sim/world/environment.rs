@@ -85,6 +85,7 @@ impl Environment<Disk> for Surroundings<'_> {
                     self.world.counts.campaigns += 1;
                     self.world.counts.rescues += u64::from(matches!(cause, CampaignCause::Unserved { .. }));
                 }
+                Notice::WentBack { .. } => state.has_met_objection = true,
                 Notice::Moved { .. } | Notice::Blank => state.bond.leave(state.me),
                 _ => {}
             }

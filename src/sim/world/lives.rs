@@ -176,8 +176,11 @@ impl World {
         let (Actor::Acceptor(acceptor), Some(at)) = (role.actor, self.acceptor_at(role.me)) else {
             return Ok(());
         };
-        if acceptor.has_outdated_life() {
+        if acceptor.has_outdated_life() || self.lone_reverts.has_spoiled_life(role.me.id, role.actor) {
             return self.note_lost_memory(role.me);
+        }
+        if let Some(volumes) = self.storage.volumes.get_mut(&role.me.id) {
+            volumes.upgraded_at_s = acceptor.upgraded_at_s();
         }
         // Who founded another log while nothing had been chosen anywhere has yet to join this one.
         let (own, current) = (acceptor.log_id(), self.checker.current().id);

@@ -137,5 +137,5 @@ pub(super) fn cluster_of(process: &Process) -> u32 {
 /// Reports what a learner has delivered as saved.
 pub(crate) fn save(learner: &mut Learner) {
     let instance = learner.delivered_until().saturating_sub(1);
-    learner.set_saved(Position { log_id: learner.log_id(), instance, index: u32::MAX });
+    learner.set_saved(Position::new(learner.log_id(), instance, u32::MAX));
 }

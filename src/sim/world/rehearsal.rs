@@ -32,7 +32,10 @@ impl World {
         let Some(mut disk) = process.disk().filter(|_| !is_ahead).cloned() else { return Ok(()) };
         let Some(role) = process.role(Role::Acceptor) else { return Ok(()) };
         // Its stamp would make the next start distrust an old copy too.
-        let Some(original) = role.member().filter(|one| !one.has_outdated_life()) else { return Ok(()) };
+        let is_spoiled = self.lone_reverts.has_spoiled_life(role.me.id, role.actor);
+        let Some(original) = role.member().filter(|one| !one.has_outdated_life() && !is_spoiled) else {
+            return Ok(());
+        };
         let (me, address, log_id, blind_until) =
             (role.me, role.address, original.log_id(), original.blind_until());
         disk.full = false;

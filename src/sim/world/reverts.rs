@@ -2,6 +2,7 @@
 //! and 40).
 
 use super::World;
+use super::lone_reverts::Snapshot;
 use crate::check::Checked;
 use crate::check::reverts::{DecidedLog, Dissenters};
 use crate::disk::Disk;
@@ -18,8 +19,6 @@ use wire::{Packet, Role};
 
 #[derive(Default)]
 pub(super) struct Reverts {
-    /// The latest snapshot of each acceptor's disk.
-    pub snapshots: BTreeMap<u16, Disk>,
     dissenters: Dissenters,
     /// What the disks held before the first of them went back.
     former: Option<DecidedLog>,
@@ -40,9 +39,10 @@ impl Reverts {
         let seen_until = self.seen_until.remove(&learner);
         let (position, checksum) = self.bookmarks.get(&learner).copied().filter(|_| self.learners_resume)?;
         view.from = Some(position);
-        let checksum = checksum?; // Nobody can check a bare position.
+        // Nobody can check a bare position.
+        let seen_until = seen_until.filter(|_| position.digest != 0 || checksum.is_some());
         self.seen_until.extend(seen_until.map(|until| (learner, until.min(position.instance + 1))));
-        Some((position, checksum))
+        Some((position, checksum?))
     }
 
     /// Whether a replica may end for this reason, because disks went back.
@@ -124,7 +124,10 @@ impl World {
         let mut disk = self.copy_disk(id)?;
         disk.forget_failed();
         disk.lose_power(&mut self.chance);
-        self.reverts.snapshots.insert(id, disk);
+        let mut shadow = self.storage.shadows.get(&id).cloned().unwrap_or_default();
+        disk.clone().take_synced(|synced, bytes| shadow.synced(synced.segment, bytes));
+        let volumes = self.storage.volumes.get(&id).cloned().unwrap_or_default();
+        self.lone_reverts.snapshots.insert(id, Snapshot { disk, shadow, volumes });
         Ok(())
     }
 

@@ -269,6 +269,7 @@ impl World {
         driver.set_loopback(false);
         let host = driver.host_mut();
         (host.lowest_level, host.level) = process.levels.clone().into_inner();
+        host.rollback_seconds = self.conditions.rollback_seconds;
         // The sockets of a proposer serve the acceptor and the learner of its node.
         let groups = if role != Role::Client && process.node.has(Role::Proposer) { &[] } else { groups };
         for (index, group) in groups.iter().enumerate() {

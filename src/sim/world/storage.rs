@@ -356,7 +356,7 @@ impl World {
                 self.budget.set(at, true)?; // until it has looked at its disk, and is whole
             }
             DiskFate::Older => {
-                let snapshot = self.reverts.snapshots.get(&me.id).cloned();
+                let snapshot = self.lone_reverts.snapshots.get(&me.id).map(|snapshot| snapshot.disk.clone());
                 *disk = snapshot.ok_or_else(|| Failure::Script(format!("{me} has taken no snapshot")))?;
                 storage.damaged.insert(me.id, true);
                 // An instance may be chosen twice from now on, so only the checker of reverts applies.

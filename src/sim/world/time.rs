@@ -67,7 +67,9 @@ impl World {
                 {
                     checked = checked.and(shadow.check_membership(role.me, acceptor.state().membership()));
                 }
-                checked = checked.and(self.checker.audit(role));
+                if !self.lone_reverts.has_spoiled_life(role.me.id, role.actor) {
+                    checked = checked.and(self.checker.audit(role));
+                }
             }
         }
         self.found(checked)

@@ -271,7 +271,9 @@ impl World {
         state.is_unchecked = false;
         self.counts.overflowed += u64::from(drops - core::mem::replace(&mut state.inbox_drops, drops));
         if core::mem::take(&mut state.is_unaudited) {
-            let acceptor = process.role(role).filter(|acceptor| acceptor.member().is_some());
+            let acceptor = process.role(role).filter(|one| {
+                one.member().is_some() && !self.lone_reverts.has_spoiled_life(one.me.id, one.actor)
+            });
             acceptor.map_or(Ok(()), |acceptor| self.checker.audit(acceptor))?;
         }
         let on_disk = process.node.journal().map(|journal| journal.volume());
@@ -282,6 +284,12 @@ impl World {
             _ => on_disk,
         };
         state.bond.keep(state.me, out.log_id(), holds(actor))?;
+        if core::mem::take(&mut state.has_met_objection) {
+            self.check_objection(state.me)?;
+        }
+        if self.lone_reverts.has_spoiled_life(state.me.id, actor) {
+            return Ok(());
+        }
         self.checker.turned(state, (actor, out.log_id()), volume, &self.streams)?;
         if role == Role::Learner && state.program == Program::Plain {
             self.check_output(process)?;

@@ -27,6 +27,8 @@ pub(super) struct HostVolumes {
     pending: Option<DirectoryStamp>,
     /// What the last move has left under the mount point.
     copy: Option<OldCopy>,
+    /// What the stamp says about an upgrade.
+    pub upgraded_at_s: Option<u64>,
     /// Supplies new identities and ids.
     drawn: u64,
 }
@@ -51,7 +53,15 @@ impl Default for HostVolumes {
             file_system: 0,
             stamp: Some(DirectoryStamp { generation, replaces: Predecessor::None }),
         };
-        HostVolumes { mounted, former: None, marker: (generation, 0), pending: None, copy: None, drawn: 0 }
+        HostVolumes {
+            mounted,
+            former: None,
+            marker: (generation, 0),
+            pending: None,
+            copy: None,
+            upgraded_at_s: None,
+            drawn: 0,
+        }
     }
 }
 
@@ -80,6 +90,7 @@ impl HostVolumes {
         };
         let clearance = facts.decide();
         clearance.restrict(memory);
+        memory.upgraded_at_s = self.mounted.stamp.and(self.upgraded_at_s);
         self.pending = Some(facts.next_stamp(self.draw()));
         match clearance {
             Clearance::Start => self.record(),

@@ -1,7 +1,8 @@
 //! Admission: the leader tells a client or learner whether it may use its id.
 
-use super::{alone, demand};
+use super::demand;
 use crate::address::{AddressField, address_field, address_of};
+use crate::extensions::extended;
 use crate::layout::body;
 use crate::{Packet, ProcessId, Refusal};
 use core::fmt;
@@ -18,7 +19,7 @@ body! {
         topic: Topic::Liveness,
     }
     /// Leader → a client or learner that has greeted it with level 3 or higher.
-    pub struct Admission: 30 bytes {
+    pub struct Admission: 30 bytes, then EXTENSIONS {
         /// The start that has greeted.
         pub incarnation: U64 as Hex,
         /// 0: it is admitted. 1: the leader still asks the holder of its id whether that one runs.
@@ -61,6 +62,8 @@ impl IdVerdict {
     }
 }
 
+impl crate::Extensible for Admission {}
+
 impl Admission {
     /// The bits of [`Admission::terms`], in the order in which that field lists them.
     pub const CROWDED: u8 = 1;
@@ -93,14 +96,14 @@ impl Admission {
         SocketAddr::new(address_of(self.address), self.port.get())
     }
 
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&Admission, Refusal> {
-        let body = alone::<Admission>(bytes, "admission")?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Admission, &[u8]), Refusal> {
+        let (body, extensions) = extended::<Admission>(bytes, "admission")?;
         demand(body.verdict().is_some(), "an unknown verdict")?;
         demand(!body.holder().ip().is_multicast(), "a group that holds an id")?;
-        Ok(body)
+        Ok((body, extensions))
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         let verdict = self.verdict().ok_or(fmt::Error)?.name();
         write!(
             f,

@@ -1,32 +1,12 @@
 //! What the replicas of a typed service compare.
 
-use super::{PositionField, StateDigest, alone, demand};
+use super::{StateDigest, demand};
+use crate::extensions::extended;
+use crate::extensions::level6::WHOLE;
 use crate::layout::{body, record};
 use crate::{Packet, Refusal, ServiceName};
 use core::fmt;
 use zerocopy::byteorder::big_endian::U64;
-
-/// The bits in the index of a position that mark a [`WholeDigest`]. No command has such an index, so
-/// releases before 0.8 compare it with nothing.
-const WHOLE: u32 = 1 << 31;
-const IS_TRIAL: u32 = 1 << 30;
-const WANTS_TRIAL: u32 = 1 << 29;
-const DIFFERS: u32 = 1 << 28;
-
-/// A digest that also covers the fields which the recorded shape lacks.
-#[derive(Clone, Copy, Debug)]
-pub struct WholeDigest {
-    /// The last command in the state.
-    pub after: PositionField,
-    /// The digest.
-    pub digest: u64,
-    /// The replica has upgraded a copy of its state first.
-    pub is_trial: bool,
-    /// It asks its peers to do that.
-    pub wants_trial: bool,
-    /// Its new fields differ from those of a peer.
-    pub differs: bool,
-}
 
 record! {
     /// The latest hashes of one kind.
@@ -52,11 +32,9 @@ body! {
         topic: Topic::Liveness,
     }
     /// Replica of a typed service → watchers and learners with each `service`, level 4: its shape and its
-    /// hashes. Once the log has recorded a shape, the digests travel only here. If bit 31 of
-    /// `outcomes.third.after.index` is set, that hash is a digest of the whole state of a release with new
-    /// fields. Bit 30 then says that the replica has upgraded a copy first, bit 29 asks its peers to do so, and
-    /// bit 28 says that its new fields differ from those of a peer.
-    pub struct ComparisonReport: 201 bytes {
+    /// hashes. Once the log has recorded a shape, the digests travel only here. At level 6 a release with
+    /// new fields puts its whole digest into `outcomes.third`.
+    pub struct ComparisonReport: 201 bytes, then EXTENSIONS {
         /// The name of the service, padded with zeros.
         pub service: ServiceName as Bytes,
         /// A hash of the shape of its own release.
@@ -79,47 +57,18 @@ impl RecentDigests {
 }
 
 impl ComparisonReport {
-    /// Puts this digest in the place of the oldest hash of outcomes.
-    #[must_use]
-    pub fn with_whole_digest(mut self, whole: WholeDigest) -> ComparisonReport {
-        let bit = |bit, is_set| if is_set { bit } else { 0 };
-        let marks = WHOLE
-            | bit(IS_TRIAL, whole.is_trial)
-            | bit(WANTS_TRIAL, whole.wants_trial)
-            | bit(DIFFERS, whole.differs);
-        let after = PositionField { index: (whole.after.index.get() | marks).into(), ..whole.after };
-        self.outcomes.third = StateDigest { after, digest: whole.digest.into() };
-        self
-    }
-
-    /// Only a release with new fields sends one.
-    pub fn whole_digest(&self) -> Option<WholeDigest> {
-        let StateDigest { after, digest } = self.outcomes.third;
-        let has = |bit: u32| after.index.get() & bit != 0;
-        has(WHOLE).then(|| WholeDigest {
-            after: PositionField { index: (after.index.get() % DIFFERS).into(), ..after },
-            digest: digest.get(),
-            is_trial: has(IS_TRIAL),
-            wants_trial: has(WANTS_TRIAL),
-            differs: has(DIFFERS),
-        })
-    }
-
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&ComparisonReport, Refusal> {
-        let body = alone::<ComparisonReport>(bytes, "comparison")?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&ComparisonReport, &[u8]), Refusal> {
+        let (body, extensions) = extended::<ComparisonReport>(bytes, "comparison")?;
         demand(body.is_uncompared <= 1, "an impossible state of a replica")?;
-        Ok(body)
+        Ok((body, extensions))
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         write!(f, " {:?} shape {:016x}", self.service, self.shape.get())?;
         for (name, recent) in [("state", &self.states), ("outcomes", &self.outcomes)] {
             if let Some(StateDigest { after, digest }) = recent.digests().next() {
                 write!(f, " {name} {:016x} after {after}", digest.get())?;
             }
-        }
-        if let Some(WholeDigest { after, digest, is_trial, .. }) = self.whole_digest() {
-            write!(f, " {} {digest:016x} after {after}", if is_trial { "trial" } else { "whole" })?;
         }
         if self.is_uncompared == 1 { f.write_str(" (uncompared)") } else { Ok(()) }
     }

@@ -1,6 +1,6 @@
 //! Reach: a proposer tells the others whom it hears.
 
-use super::alone;
+use crate::extensions::extended;
 use crate::layout::body;
 use crate::{Packet, Refusal};
 use core::fmt;
@@ -16,7 +16,7 @@ body! {
     }
     /// Proposer → proposers, periodically, level 6: whom it hears. The lead goes to a proposer that hears
     /// the most acceptors, and stays with a leader that is merely busy.
-    pub struct Reach: 33 bytes {
+    pub struct Reach: 33 bytes, then EXTENSIONS {
         /// How many acceptors the sender has heard within twice the suspicion time.
         pub acceptors: u8,
         /// The clients and learners whose requests it hears, if it leads and keeps deciding. The bit of a
@@ -26,11 +26,11 @@ body! {
 }
 
 impl Reach {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&Reach, Refusal> {
-        alone(bytes, "reach")
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Reach, &[u8]), Refusal> {
+        extended(bytes, "reach")
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         let askers: u32 = self.askers.iter().map(|byte| byte.count_ones()).sum();
         write!(f, " acceptors {} askers {askers}", self.acceptors)
     }

@@ -32,10 +32,12 @@ body! {
         /// The life that it wants to continue, because it has all of that memory; 0 if it has
         /// forgotten something.
         pub remembers: U64 as Hex,
-        /// The log of which it has decided values; 0 if it has none, and 2 if it has lost them.
+        /// The log of which it has decided values; 0 if it has none. Below level 7, 2 stands for `has_lost`.
         pub holds: U32 as Hex,
+        /// 1 if it holds nothing, but knows that it has had a log; otherwise 0.
+        pub has_lost: u8,
         /// Zero.
-        pub reserved: [u8; 4] as Zero,
+        pub reserved: [u8; 3] as Zero,
         /// The ballot that it wants a promise for. It is its own, and nobody ever proposes in it.
         pub ballot: BallotField,
     }
@@ -164,17 +166,14 @@ impl FoundingMember {
 }
 
 impl Join {
-    /// Stands in `holds` for a log that the acceptor has lost. No log has an even id. Older releases take it
-    /// for a log, and so they found no other one either.
-    pub const LOST_LOG: u32 = 2;
-
     /// Of an acceptor that remembers and holds nothing.
     pub fn new(life: u64, ballot: Ballot) -> Join {
         Join {
             life: life.into(),
             remembers: 0.into(),
             holds: 0.into(),
-            reserved: [0; 4],
+            has_lost: 0,
+            reserved: [0; 3],
             ballot: ballot.into(),
         }
     }
@@ -184,7 +183,7 @@ impl Join {
         demand(body.life.get() > 0, "a join without a life")?;
         demand(!body.ballot.get().is_zero(), "a join without a ballot")?;
         demand(body.remembers < body.life, "a join of a life that is over")?;
-        demand(body.reserved == [0; 4], "reserved bits of a join")?;
+        demand(body.has_lost <= 1 && body.reserved == [0; 3], "reserved bits of a join")?;
         Ok(body)
     }
 
@@ -193,7 +192,7 @@ impl Join {
         if self.remembers.get() > 0 {
             write!(f, " remembers {}", Life(self.remembers.get()))?;
         }
-        if self.holds.get() == Join::LOST_LOG {
+        if self.has_lost_log() {
             f.write_str(" has lost its log")?;
         } else if self.holds.get() > 0 {
             write!(f, " holds log {:08x}", self.holds.get())?;

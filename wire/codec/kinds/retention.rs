@@ -1,6 +1,7 @@
 //! Retention and pressure: how much of the log replicas need, and how much acceptors want to trim.
 
-use super::{alone, demand};
+use super::demand;
+use crate::extensions::extended;
 use crate::layout::body;
 use crate::{Packet, Refusal, level};
 use core::fmt;
@@ -17,7 +18,7 @@ body! {
     }
     /// Proposer → acceptors and watchers, level 2: what the log says about the saved positions of
     /// replicas. Clients get it while they must wait for a replica to save.
-    pub struct Retention: 28 bytes {
+    pub struct Retention: 28 bytes, then EXTENSIONS {
         /// The other fields describe the log below this instance.
         pub as_of: U64,
         /// The newest saved position. No acceptor trims past it. Without replicas it is the highest
@@ -36,14 +37,14 @@ body! {
 }
 
 impl Retention {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&Retention, Refusal> {
-        let body = alone::<Retention>(bytes, "retention")?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Retention, &[u8]), Refusal> {
+        let (body, extensions) = extended::<Retention>(bytes, "retention")?;
         demand(body.second <= body.newest, "saved positions out of order")?;
         demand(body.level >= level::stored::CONTROLS && body.holds_clients <= 1, "an impossible retention")?;
-        Ok(body)
+        Ok((body, extensions))
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         let Retention { as_of, newest, second, replicas, level, holds_clients } = self;
         write!(f, " decided<{as_of} level {level} replicas {replicas}")?;
         if replicas.get() > 0 {
@@ -64,7 +65,7 @@ body! {
     }
     /// Acceptor → learners and proposers, level 2: how far it would trim if no replica needed the
     /// log. It sends this only while the log has saved positions.
-    pub struct Pressure: 17 bytes {
+    pub struct Pressure: 17 bytes, then EXTENSIONS {
         /// `keep` allows trimming to this instance. Replicas that have saved less should save now.
         pub wanted: U64,
         /// The log is beyond its bound unless it is trimmed to this instance. Clients wait if a majority
@@ -76,13 +77,13 @@ body! {
 }
 
 impl Pressure {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&Pressure, Refusal> {
-        let body = alone::<Pressure>(bytes, "pressure")?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&Pressure, &[u8]), Refusal> {
+        let (body, extensions) = extended::<Pressure>(bytes, "pressure")?;
         demand(body.required <= body.wanted && body.is_full <= 1, "an impossible pressure")?;
-        Ok(body)
+        Ok((body, extensions))
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         let full = if self.is_full == 1 { ", full" } else { "" };
         write!(f, " wants i{} requires i{}{full}", self.wanted, self.required)
     }

@@ -1,6 +1,7 @@
 //! Status: a process reports its state to whoever watches the cluster. No process acts on it.
 
-use super::{alone, demand};
+use super::demand;
+use crate::extensions::extended;
 use crate::layout::body;
 use crate::{BallotField, Packet, Refusal};
 use core::fmt;
@@ -23,7 +24,7 @@ body! {
     /// The meaning of the watermarks depends on the sender. For proposers and learners they are
     /// instances decided and delivered. For acceptors they are instances stored and known to be
     /// decided. For clients they are decided entries of the session.
-    pub struct ProcessStatus: 256 bytes {
+    pub struct ProcessStatus: 256 bytes, then EXTENSIONS {
         /// Proposer: its own, or the highest heard of. Acceptor: the promised one. Learner, client:
         /// of the leader that is followed.
         pub ballot: BallotField,
@@ -104,9 +105,8 @@ body! {
         pub sync_max_us: U32,
         /// Writes to its log that were made durable.
         pub syncs: U64,
-        /// Time that these took, together, µs. Leader and client, from release 0.7 on: the estimated
-        /// rate of its path, bytes per second. Learner, from release 0.9 on, in its last status: 1 if it
-        /// has failed, 2 if it is an archiver that has failed, otherwise 0.
+        /// Time that these took, together, µs. At level 6 the other roles put their path rate or their
+        /// failed task here.
         pub sync_total_us: U64,
         /// Memory that the process takes (resident), bytes.
         pub memory: U64,
@@ -194,6 +194,13 @@ pub enum LearnerTask {
     Archiving = 2,
 }
 
+impl LearnerTask {
+    /// The task that an extension names, if this release knows it.
+    pub fn of(failed: crate::FailedTask) -> Option<LearnerTask> {
+        [LearnerTask::Printing, LearnerTask::Archiving].into_iter().find(|task| failed.task == *task as u8)
+    }
+}
+
 /// The bit of [`ProcessStatus::heard`] by which an acceptor says that it hears its leader.
 pub const HEARS_LEADER: u16 = 1 << 15;
 /// A digest is told for the greatest multiple of these that is no greater than `decided_until`, as
@@ -203,12 +210,12 @@ pub const DIGEST_STRIDES: [u32; 4] = [0, 8, 14, 20];
 pub const NEVER: u32 = u32::MAX;
 
 impl ProcessStatus {
-    pub(crate) fn parse(bytes: &[u8]) -> Result<&ProcessStatus, Refusal> {
-        let body = alone::<ProcessStatus>(bytes, "status")?;
+    pub(crate) fn parse(bytes: &[u8]) -> Result<(&ProcessStatus, &[u8]), Refusal> {
+        let (body, extensions) = extended::<ProcessStatus>(bytes, "status")?;
         demand(body.state.get() >> state::ALL.len() == 0, "unknown bits of a state")?;
         demand(body.period_ms.get() > 0, "a status without a period")?;
         demand(body.decided_until <= body.known_until, "a status that knows less than is decided")?;
-        Ok(body)
+        Ok((body, extensions))
     }
 
     /// Whether this bit of [`state`] is set.
@@ -219,28 +226,6 @@ impl ProcessStatus {
     /// For how long a write has been running, if none has ended since the previous status.
     pub fn running_write_us(&self) -> Option<u32> {
         Some(self.sync_max_us.get()).filter(|us| *us > 0 && self.sync_p50_us == 0)
-    }
-
-    /// What congestion control estimates for the path of a leader or client, in bytes per second. 0: unknown.
-    pub fn path_rate(&self) -> u64 {
-        self.sync_total_us.get()
-    }
-
-    /// These roles write no log, so the field is free, and older watchers still accept the packet.
-    pub fn set_path_rate(&mut self, rate: u64) {
-        self.sync_total_us = rate.into();
-    }
-
-    /// The task at which a learner has failed. Ask only of a learner's last status.
-    pub fn failed_task(&self) -> Option<LearnerTask> {
-        [LearnerTask::Printing, LearnerTask::Archiving]
-            .into_iter()
-            .find(|task| self.sync_total_us == *task as u64)
-    }
-
-    /// Says that a learner has failed. It uses the free field, as [`ProcessStatus::set_path_rate`] does.
-    pub fn set_failed_task(&mut self, task: LearnerTask) {
-        self.sync_total_us = (task as u64).into();
     }
 
     /// Sets this bit of [`state`] where it holds.
@@ -260,7 +245,7 @@ impl ProcessStatus {
             .filter(|(at, digest)| *at > 0 && *digest != 0)
     }
 
-    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet) -> fmt::Result {
+    pub(crate) fn print(&self, f: &mut fmt::Formatter, _: &Packet, _: &[u8]) -> fmt::Result {
         write!(
             f,
             " {} decided<{} known<{} in flight {} drops {} up {} ms",

@@ -117,6 +117,15 @@ fn what(form: Form, length: usize) -> String {
 
 /// What a tail is, in a word or two.
 fn behind(tail: &Tail) -> String {
+    if let TailContent::Extensions(known) = tail.what {
+        let tags = Vec::from_iter(
+            known.iter().map(|(tag, of)| format!("{tag}: [{}](#{})", words(of.name), of.name)),
+        );
+        return format!(
+            "an [extension header](#ExtensionHeader) and its bytes; the tags are {}",
+            tags.join(", ")
+        );
+    }
     let TailContent::Records { of, counted_by, max, .. } = tail.what else { return "bytes".into() };
     let count = match (counted_by, max) {
         (Some(field), _) => format!(", as many as `{field}` says"),
@@ -132,6 +141,10 @@ fn records() -> Vec<&'static Struct> {
     for tail in Kind::ALL.into_iter().flat_map(|kind| kind.parts().tails) {
         match tail.what {
             TailContent::Records { of, .. } if all.iter().all(|known| known.name != of.name) => all.push(of),
+            TailContent::Extensions(known) if all.iter().all(|of| of.name != "ExtensionHeader") => {
+                all.push(&<crate::ExtensionHeader as super::Declared>::LAYOUT);
+                all.extend(known.iter().map(|(_, of)| *of));
+            }
             _ => {}
         }
     }

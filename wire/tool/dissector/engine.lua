@@ -203,8 +203,29 @@ local titles = {
   end,
 }
 
+-- Adds the extensions of a report. Returns where they end, or nil and why they do not fit.
+local function add_extensions(tree, tail, packet, at, header, said)
+  while at < packet:len() do
+    local size = at + 2 <= packet:len() and packet(at + 1, 1):uint()
+    if not size or at + 2 + size > packet:len() then return nil, "an extension that is not whole" end
+    local tag = packet(at, 1):uint()
+    local known, item = tail.extensions[tag], tree:add(packet(at, 2 + size), "extension " .. tag)
+    if known and known.size ~= size then return nil, "an extension of a wrong size" end
+    add_fields(item, tail.header, packet(at, 2), header)
+    if known then
+      add_fields(item, known.fields, packet(at + 2, size), header)
+    elseif size > 0 then
+      item:add(fields["paxos.extension.bytes"], packet(at + 2, size))
+    end
+    said[#said + 1] = "extension " .. tag
+    at = at + 2 + size
+  end
+  return at
+end
+
 -- Adds one part of the tail. Returns where it ends, or nil and why it does not fit; adds a title for each record.
 local function add_tail(tree, tail, packet, at, body, header, said)
+  if tail.extensions then return add_extensions(tree, tail, packet, at, header, said) end
   if tail.padding then
     if at < packet:len() then
       said[#said + 1] = (packet:len() - at) .. " B of padding"

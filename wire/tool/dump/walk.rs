@@ -82,6 +82,9 @@ impl<'a> Walker<'a> {
         if matches!(tail.what, TailContent::Padding) && self.at == self.packet.len() {
             return Some(());
         }
+        if let TailContent::Extensions(known) = tail.what {
+            return self.extensions(known);
+        }
         let TailContent::Records { of, counted_by, then_bytes, .. } = tail.what else {
             return self.take_bytes(tail.name.into(), tail.name, self.packet.len() - self.at);
         };
@@ -102,6 +105,18 @@ impl<'a> Walker<'a> {
                 self.piece(&mut bytes, "bytes".into(), Form::Bytes, self.at, length)?;
                 self.at += length;
                 self.parts.last_mut()?.pieces.append(&mut bytes);
+            }
+        }
+        Some(())
+    }
+
+    fn extensions(&mut self, known: &[(u8, &Struct)]) -> Option<()> {
+        while self.at < self.packet.len() {
+            let (tag, body) = wire::split_extension(&mut &self.packet[self.at..])?;
+            self.take("extension".into(), &wire::ExtensionHeader::LAYOUT)?;
+            match known.iter().find(|(known, of)| *known == tag && of.size == body.len()) {
+                Some((_, of)) => _ = self.take(format!("tag {tag}"), of)?,
+                None => self.take_bytes(format!("tag {tag}"), "bytes", body.len())?,
             }
         }
         Some(())

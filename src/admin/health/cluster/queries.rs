@@ -145,6 +145,13 @@ impl ClusterView {
         self.retention(now).map(|retention| retention.level).or(is_used.then_some(wire::level::stored::BASE))
     }
 
+    /// When the log will rise to the highest level by itself. `None` while an older server holds it back.
+    pub fn rises_at(&self, now: Nanos) -> Option<crate::procedures::archive::Timestamp> {
+        let (heard, at) = self.raise?;
+        let is_current = heard >= self.leader(now)?.before.as_ref().map_or(0, |report| report.at);
+        (is_current && self.level(now)? < wire::level::HIGHEST).then_some(at)
+    }
+
     /// Running processes that do not support this protocol level.
     pub fn below_level(&self, level: u8, now: Nanos) -> impl Iterator<Item = &ObservedProcess> {
         let running = Role::GROUPS.into_iter().flat_map(move |role| self.live(role, now));

@@ -246,10 +246,16 @@ mod tests {
         for (id, task) in
             [(7, None), (8, Some(LearnerTask::Printing)), (65_000, Some(LearnerTask::Archiving))]
         {
-            scene.join((Role::Learner, id, 1), |status| {
-                status.mark(state::ENDING, true);
-                task.into_iter().for_each(|task| status.set_failed_task(task));
-            });
+            let mut last = <wire::ProcessStatus as zerocopy::FromZeros>::new_zeroed();
+            scene.join((Role::Learner, id, 1), |status| last = *status);
+            last.mark(state::ENDING, true);
+            last.up_ms += 1;
+            let failed_task = task.map(|task| wire::FailedTask { task: task as u8 });
+            scene.extended(
+                (Role::Learner, id, 1),
+                &last,
+                wire::Extensions { failed_task, ..Default::default() },
+            );
         }
         let Totals { learners, archivers, .. } = &scene.cluster.totals;
         assert_eq!((learners.count, archivers.count, learners.latest.unwrap().id), (1, 1, 8));

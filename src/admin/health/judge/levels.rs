@@ -22,10 +22,17 @@ impl ClusterJudge<'_> {
             );
         }
         if current < level::HIGHEST && self.cluster.below_level(level::HIGHEST, self.now).next().is_none() {
+            let when = match self.cluster.rises_at(self.now) {
+                Some(at) => format!("at {at}"),
+                None => "a week after all its servers have been heard with this release".into(),
+            };
             self.findings.warning(
                 "upgrade-ready",
-                format!("the log has protocol level {current}, so newer features are off"),
-                format!("run `paxos upgrade {}` once you will not roll back any more", self.conf()),
+                format!("the log has protocol level {current}, and rises to level {} {when}", level::HIGHEST),
+                format!(
+                    "you can roll back until then. To turn the newer safeguards on now, run `paxos upgrade {}`",
+                    self.conf()
+                ),
             );
         }
     }
@@ -57,7 +64,7 @@ mod tests {
     fn an_old_process_holds_the_level_back_and_is_outdated_once_it_has_risen() {
         let mut scene = Scene::healthy();
         for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
-            scene.change(key, |status| status.version_minor = 7.into());
+            scene.change(key, |status| status.version_minor = 11.into());
         }
         scene.pass(S);
         assert_eq!(scene.warnings(), ["upgrade-ready"]);

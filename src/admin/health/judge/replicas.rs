@@ -107,7 +107,7 @@ impl ClusterJudge<'_> {
             if let Some(ObservedReplica { service: Some(report), comparison: Some(typed), .. }) =
                 &process.replica
             {
-                let release = (report.highest.get(), ShapeId(typed.shape.get()).types());
+                let release = (report.highest.get(), ShapeId(typed.report.shape.get()).types());
                 services.entry(report.service).or_default().entry(release).or_default().push(process);
             }
         }
@@ -180,10 +180,9 @@ mod tests {
         for (differs, warnings) in [(false, &[][..]), (true, &["new-fields-differ"])] {
             let mut scene = Scene::healthy();
             scene.replica(1, |_| ());
-            let ((role, id, incarnation), after) = (scene.key(Role::Learner, 1), FromZeros::new_zeroed());
-            let whole = wire::WholeDigest { after, digest: 1, is_trial: false, wants_trial: false, differs };
-            let report = ComparisonReport::new_zeroed().with_whole_digest(whole);
-            scene.packet(ProcessId { role, id, incarnation }, ID, LOG, &report);
+            let whole_digest = Some(wire::WholeDigest { differs: differs.into(), ..FromZeros::new_zeroed() });
+            let extensions = wire::Extensions { whole_digest, ..Default::default() };
+            scene.extended(scene.key(Role::Learner, 1), &ComparisonReport::new_zeroed(), extensions);
             assert_eq!(scene.warnings(), warnings);
         }
     }

@@ -209,6 +209,7 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             budget += 2 * batch.as_bytes().len() as u64;
             self.copy(now, instance, batch);
         }
+        (self.label.decided_until, self.label.digest) = (learner.delivered_until(), Some(learner.digest()));
         if matches!(learner.phase(), LogPhase::Ended { .. }) {
             return Err(ArchiverEnd::Moved);
         }

@@ -187,7 +187,7 @@ impl<S: ArchiveSource> Archive<S> {
                 (last, decided_by) = (Some(moment), moment.time.unwrap_or(stored_at));
             }
         }
-        let end = Position { log_id: self.log_id, instance: walk.next_instance(), index: 0 };
+        let end = Position::new(self.log_id, walk.next_instance(), 0);
         let stop = next.map_or(end, |next| next.position);
         if stop.instance < base.outline.needed_until() || last.is_some_and(|last| point.excludes(last)) {
             return Err(Miss::Earlier);

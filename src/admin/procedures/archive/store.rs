@@ -70,7 +70,8 @@ impl<D: Directory> ArchiveStore<D> {
             .is_some_and(|long| now - long.begun >= interval || long.writer.written >= SEGMENT_BYTES)
     }
 
-    /// Makes all batches durable, in the long segment or the short one. `label` describes their log.
+    /// Makes all batches durable, in the long segment or the short one. `label` describes their log, as far as
+    /// it was read.
     pub(super) fn finish_segment(
         &mut self,
         is_long: bool,
@@ -81,7 +82,9 @@ impl<D: Directory> ArchiveStore<D> {
         let (name, draft) = if is_long { (LONG, self.long.take()) } else { (SHORT, short) };
         let Some(SegmentDraft { mut writer, .. }) = draft else { return Ok(None) };
         let Contents { instances, longest_batch, .. } = writer.contents.clone();
-        let contents = Contents { decided_until: instances.end, instances, longest_batch, ..label.clone() };
+        let digest = label.digest.filter(|_| label.decided_until == instances.end);
+        let contents =
+            Contents { decided_until: instances.end, instances, digest, longest_batch, ..label.clone() };
         writer.finish(&contents)?;
         self.publish(name, writer.into_sink(), ArchiveFile::of(FileKind::Segment, &contents, time)).map(Some)
     }

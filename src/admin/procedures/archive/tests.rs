@@ -69,7 +69,7 @@ fn archive(segments: &[Range<u64>]) -> Files {
 }
 
 fn at(instance: u64, index: u32) -> Position {
-    Position { log_id: LOG, instance, index }
+    Position::new(LOG, instance, index)
 }
 
 /// The values of the backup that ends at this point.

@@ -243,8 +243,8 @@ impl<R> Walk<R> {
 
     /// The last value so far, without its time. It may precede the walk.
     pub fn last_value(&self) -> Option<Moment> {
-        let Position { instance, index, .. } = self.sessions().end;
-        let position = Position { instance, index: index.checked_sub(1)?, ..self.deliver.from };
+        let end = self.sessions().end;
+        let position = Position { log_id: self.deliver.from.log_id, index: end.index.checked_sub(1)?, ..end };
         Some(Moment { position, time: None })
     }
 }

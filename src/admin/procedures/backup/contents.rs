@@ -26,6 +26,8 @@ pub struct Contents {
     pub instances: Range<u64>,
     /// The instances from this one on were accepted by a stopped acceptor, and may not have been decided.
     pub decided_until: u64,
+    /// The digest of the log up to the end of `instances`. An archiver that resumes there compares it.
+    pub digest: Option<u64>,
     pub longest_batch: u16,
     /// No value of the order precedes these instances.
     pub is_whole: bool,
@@ -71,7 +73,7 @@ struct Manifest {
 }
 
 /// The name of the cluster follows it, and then a [`ServiceRecord`] for each state. Last come the settings
-/// after their length, which release 0.4 ignores.
+/// after their length, which release 0.4 ignores, and the digest, which release 0.10 ignores.
 #[derive(FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
 struct Details {
@@ -139,6 +141,7 @@ impl Contents {
         }
         bytes.extend_from_slice(&(origin.settings.len() as u32).to_be_bytes());
         bytes.extend_from_slice(origin.settings.as_bytes());
+        bytes.extend(self.digest.into_iter().flat_map(u64::to_be_bytes));
         bytes
     }
 
@@ -179,7 +182,11 @@ impl Contents {
             });
         }
         let settings = match U32::ref_from_prefix(rest) {
-            Ok((length, text)) => str::from_utf8(text.get(..length.get() as usize)?).ok()?.into(),
+            Ok((length, rest)) => {
+                let (text, rest) = rest.split_at_checked(length.get() as usize)?;
+                contents.digest = rest.first_chunk().copied().map(u64::from_be_bytes);
+                str::from_utf8(text).ok()?.into()
+            }
             Err(_) => String::new(),
         };
         contents.origin = Some(Origin { cluster, unix_seconds: details.unix_seconds.get(), settings });

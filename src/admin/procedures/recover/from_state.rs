@@ -111,7 +111,8 @@ impl Survey {
         let sessions = &mut state.sessions;
         match self.log.take() {
             Some(log) => *sessions = log.sessions,
-            None => sessions.level = level::HIGHEST,
+            // Only a state of level 7 has a digest in its position.
+            None => sessions.level = if end.digest == 0 { level::RULES } else { level::HISTORY },
         }
         // Nobody knows how many values of a client the state holds. Without a digest `--resume` refuses to guess.
         for (client, session) in Vec::from_iter(sessions.opened().map(|(client, session)| (client, *session)))
@@ -162,7 +163,7 @@ mod tests {
     }
 
     fn state(instance: u64, index: u32) -> SavedState {
-        SavedState { service: ServiceName::NONE, last: Position { log_id: OLD, instance, index } }
+        SavedState { service: ServiceName::NONE, last: Position::new(OLD, instance, index) }
     }
 
     #[test]
@@ -207,7 +208,7 @@ mod tests {
         let plan = Recovery::of_log(NEW, &memory, &mut journal);
         let recovered = Survey::of_plan(plan, &memory, &mut journal).unwrap();
         let place = |instance, index| recovered.place(state(instance, index).last).unwrap();
-        assert_eq!(place(5_000_000, 3), Place::Here(Position { log_id: NEW, instance: 5_000_000, index: 4 }));
+        assert_eq!(place(5_000_000, 3), Place::Here(Position::new(NEW, 5_000_000, 4)));
         assert_eq!([place(0, 0), place(5_000_000, 2)], [Place::Trimmed; 2]);
         assert!(
             [place(5_000_000, 4), place(5_000_001, 0)]

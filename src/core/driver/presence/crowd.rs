@@ -75,8 +75,8 @@ impl Presence {
             Body::Watermark(_) if is_probing => false,
             Body::Hello(..) => is_quiet || packet.sender.role.is_guest(),
             Body::Report(_) => packet.sender.role.is_guest(),
-            Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(_) | Body::Pressure(_) => is_quiet,
-            Body::Admission(_) | Body::Ack(_, []) | Body::Phase2b(_, _, []) => is_quiet,
+            Body::Watermark(_) | Body::JoinAnswer(..) | Body::Retention(..) | Body::Pressure(..) => is_quiet,
+            Body::Admission(..) | Body::Ack(_, []) | Body::Phase2b(_, _, []) => is_quiet,
             _ => false,
         }
     }

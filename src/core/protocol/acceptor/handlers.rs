@@ -5,11 +5,12 @@
 //! end of the turn, so that one packet answers many.
 
 use super::{Acceptor, SCAN};
+use crate::limits::MS;
 use crate::protocol::{IgnoreReason, Nanos, Outbox, To};
 use core::net::SocketAddr;
 use wire::{
     Ballot, Body, ClockReading, ExpiredLife, Fetch, Hello, Packet, Phase1a, Phase2a, RangeRecord,
-    ReadRequest, Role, Room, Watermark, flags,
+    ReadRequest, Role, Room, Upgrade, Watermark, flags,
 };
 use zerocopy::FromZeros;
 
@@ -27,7 +28,8 @@ impl Acceptor {
             Body::ReadRequest(body) => self.on_read_request(from, packet, body, out),
             Body::ClockReading(body) if role == Role::Learner => on_clock_reading(now, from, body, out),
             Body::ExpiredLife(body) => self.on_expired_life(now, body, out),
-            Body::Retention(body) => self.state.hears_retention(body, out),
+            Body::Retention(body, _) => self.state.hears_retention(body, out),
+            Body::Upgrade(body) if packet.has(flags::ASK) => self.on_upgrade(now, from, body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(body, _) if packet.has(flags::ASK) => self.on_hello(from, role, body, out),
             Body::Hello(..) | Body::LogDigest(_) | Body::SeatReport(..) => {} // The eligibility has read them.
@@ -166,6 +168,17 @@ impl Acceptor {
     fn on_expired_life(&mut self, now: Nanos, body: &ExpiredLife, out: &mut Outbox) {
         let change = self.state.life_over(now, body, out);
         self.changed(now, change, out);
+    }
+
+    /// The leader asks for how long all servers have supported the next level. An acceptor without a disk
+    /// continues the count of the others, so that a restart does not begin it anew.
+    fn on_upgrade(&mut self, now: Nanos, from: SocketAddr, question: &Upgrade, out: &mut Outbox) {
+        let now_s = out.host().epoch.saturating_add(now) / (1000 * MS);
+        let begun =
+            question.age().map(|age| now_s.saturating_sub(if out.is_durable() { 0 } else { age.into() }));
+        self.upgraded_at_s = self.upgraded_at_s.or(begun).filter(|_| question.hears_older == 0);
+        let age = self.upgraded_at_s.map(|at| u32::try_from(now_s.saturating_sub(at)).unwrap_or(u32::MAX));
+        out.send(To::Peer(from), &Upgrade::new(age), &[]);
     }
 
     /// Another process asks how this acceptor stands.

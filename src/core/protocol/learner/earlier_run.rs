@@ -1,9 +1,10 @@
 //! A learner that continues an earlier run checks that the log has what that run saw
 //! (invariant 40).
 //!
-//! Disks that go back to snapshots keep the id of their log, so a position alone still looks valid.
+//! A position of level 7 needs nothing from here, because it carries its digest.
 
-use super::super::safety::continuity::{BatchChecksum, EarlierRun};
+use super::super::safety::continuity::EarlierRun;
+use super::super::safety::last_batch::BatchChecksum;
 use super::super::safety::output::LineOutput;
 use super::super::safety::value_list::Position;
 use super::Learner;
@@ -34,16 +35,22 @@ impl Learner {
     }
 
     /// The checksum of the batch at this position, while the learner holds it. It holds those that its last
-    /// turn has delivered.
+    /// turn has delivered. A position with a digest needs none.
     #[inline]
     pub fn batch_checksum(&self, position: Position) -> Option<u64> {
         let batch = self.learned.window().decided(position.instance);
-        batch.filter(|_| position.log_id == self.log_id()).map(|(_, bytes)| BatchChecksum::of(bytes))
+        let is_wanted = position.log_id == self.log_id() && BatchChecksum::is_needed_at(position);
+        batch.filter(|_| is_wanted).map(|(_, bytes)| BatchChecksum::of(bytes))
+    }
+
+    /// The digest of the delivered instances, as an [`EarlierRun`] takes it.
+    pub fn digest(&self) -> u64 {
+        self.learned.digest().value()
     }
 
     /// Whether it has passed the last batch of the earlier run, or knows of none.
     pub fn has_passed_earlier_run(&self) -> bool {
-        self.learned.earlier.last_batch.is_none_or(|batch| batch.instance < self.delivered_until())
+        self.learned.earlier.compared_instance().is_none_or(|instance| instance < self.delivered_until())
     }
 
     /// This process has seen every instance below decided, in this run or the earlier one.

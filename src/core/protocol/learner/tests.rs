@@ -80,7 +80,7 @@ fn a_position_below_the_trim_point_serves_if_no_value_lies_in_between() {
     for (instance, printed, stop) in
         [(1, &b"3\n"[..], None), (0, b"", Some(Stop::Trimmed { next: 0, kept_from: 4 }))]
     {
-        let mut learner = learner(Position { log_id: LOG, instance, index: 1 });
+        let mut learner = learner(Position::new(LOG, instance, 1));
         (1..=3).for_each(|id| learner.hears(acceptor(id), 0, &kept, &[]));
         decide(&mut learner, 4, FIRST, &piece);
         learner.hears(acceptor(1), 0, &kept, &[]);
@@ -103,7 +103,7 @@ fn a_learner_that_trimming_overtakes_goes_on_if_it_misses_no_value() {
         (0, 2, b"1\n2\n3\n", None),
         (0, 1, b"1\n", Some(Stop::Trimmed { next: 1, kept_from: 4 })),
     ] {
-        let mut learner = learner(Position { log_id: LOG, instance: from, index: 0 });
+        let mut learner = learner(Position::new(LOG, from, 0));
         (0..reached).for_each(|at| _ = decide(&mut learner, at as u64, FIRST, &batches[at]));
         (1..=3).for_each(|id| learner.hears(acceptor(id), 0, &kept, &[]));
         decide(&mut learner, 4, FIRST, &piece);
@@ -135,7 +135,7 @@ fn a_value_that_is_unfinished_at_such_a_checkpoint_is_printed_once() {
 
 #[test]
 fn only_fresh_words_of_a_majority_put_a_position_into_the_future() {
-    let position = Position { log_id: LOG, instance: 10, index: 1 };
+    let position = Position::new(LOG, 10, 1);
     let mut learner = learner(position);
     let heartbeat =
         JoinAnswer { ballot: FIRST.into(), life: 1.into(), top: 10.into(), ..JoinAnswer::new_zeroed() };
@@ -195,7 +195,7 @@ fn a_leader_with_a_lower_ballot_is_followed_only_if_a_majority_has_lost_the_high
 
 #[test]
 fn an_earlier_run_counts_only_in_its_own_log() {
-    use super::super::safety::continuity::{BatchChecksum, EarlierRun};
+    use super::super::safety::{continuity::EarlierRun, last_batch::BatchChecksum};
     let last_batch = Some(BatchChecksum { instance: 0, checksum: BatchChecksum::of(&value(1)) });
     for (log_id, until, batch, stop) in [
         (LOG, 1, 1, None),
@@ -203,7 +203,7 @@ fn an_earlier_run_counts_only_in_its_own_log() {
         (LOG, 2, 1, Some(Stop::SetBack)),
         (LOG + 2, 2, 2, None),
     ] {
-        let run = EarlierRun { log_id, until, last_batch };
+        let run = EarlierRun { log_id, until, last_batch, digest: None };
         let make = |setup| Learner::new(setup, ValueFormat::Value, Some(Position::START)).continuing(run);
         let mut learner = Driver::new(setup(Role::Learner, 1, 1), make);
         decide(&mut learner, 0, FIRST, &value(batch));
@@ -214,7 +214,7 @@ fn an_earlier_run_counts_only_in_its_own_log() {
 
 #[test]
 fn a_position_beyond_the_end_is_refused_although_an_acceptor_with_another_order_has_reached_it() {
-    let mut learner = learner(Position { log_id: LOG, instance: 0, index: 1 });
+    let mut learner = learner(Position::new(LOG, 0, 1));
     learner.role.learned.hears_decided(9);
     hear_leader(&mut learner, 0, (FIRST, 0));
     assert_eq!(learner.out.stopping(), Some(Stop::SetBack));
@@ -233,7 +233,7 @@ fn a_learner_that_has_caught_up_from_the_head_delivers_only_what_follows() {
     hear_leader(&mut learner, 2, (FIRST, 2));
     assert_eq!(learner.role.begin_at_end(), None, "an instance is missing");
     assert_eq!(decide(&mut learner, 1, FIRST, &[]), b"");
-    let end = Some(Position { log_id: LOG, instance: 0, index: 1 });
+    let end = Some(Position::new(LOG, 0, 1));
     assert_eq!([learner.role.begin_at_end(), learner.role.position()], [end; 2]);
     assert_eq!(decide(&mut learner, 2, FIRST, &part(1, "c\n")), b"bc\n");
 }

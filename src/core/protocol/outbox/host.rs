@@ -2,7 +2,7 @@
 
 use super::{BlackHoleList, Outbox};
 use crate::driver::Driver;
-use crate::limits::MS;
+use crate::limits::{MS, ROLLBACK_SECONDS};
 use crate::protocol::Nanos;
 use crate::protocol::acceptor::Supersession;
 use crate::protocol::members::Whereabouts;
@@ -18,6 +18,8 @@ pub struct HostFacts {
     pub level: u8,
     /// The level to which it raises a log unasked. The simulator lowers it to write logs of earlier releases.
     pub lowest_level: u8,
+    /// See [`ROLLBACK_SECONDS`]. The simulator shortens it.
+    pub rollback_seconds: u32,
     /// An acceptor compares its log with those of its peers. Only the model checker turns that off.
     pub matches_logs: bool,
     /// The host's wall clock when `now` was 0, in nanoseconds since 1970. Acceptors tell it to replicas.
@@ -85,6 +87,7 @@ impl HostFacts {
         HostFacts {
             level: wire::level::HIGHEST,
             lowest_level: wire::level::LOWEST,
+            rollback_seconds: ROLLBACK_SECONDS,
             matches_logs: true,
             epoch: (me.incarnation >> 22).saturating_mul(MS),
             settings: String::new(),

@@ -270,7 +270,7 @@ impl Election {
         let Some(peer) = self.peer(packet.sender).filter(|peer| sequence >= peer.sequence) else { return };
         let ballot = match packet.body {
             Body::Heartbeat(body) => body.ballot.get(),
-            Body::Reach(body) => return peer.reach = Some(*body),
+            Body::Reach(body, _) => return peer.reach = Some(*body),
             _ => return,
         };
         peer.sequence = sequence;

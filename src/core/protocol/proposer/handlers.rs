@@ -21,16 +21,20 @@ impl Proposer {
             Body::Submit(..) => self.on_submit(now, from, packet, out),
             Body::Watermark(body) => self.on_watermark(now, from, packet, body, out),
             Body::Heartbeat(_) => self.on_heartbeat(now, from, packet, out),
-            Body::Reach(_) => self.election.hears(now, packet, self.highest()),
+            Body::Reach(..) => self.election.hears(now, packet, self.highest()),
             Body::Repair(..) => self.on_repair(now, packet, out),
             Body::CatchUp(..) => self.on_catch_up(now, from, packet, out),
+            Body::Prefix(body) if packet.has(flags::ASK) => self.on_prefix(now, from, body, out),
+            Body::Upgrade(body) if packet.sender.role == Role::Acceptor => {
+                self.upgrade.on_answer(now, packet.sender.id, body);
+            }
             Body::Report(body) => self.on_report(now, from, packet, body, out),
             Body::Join(_) => self.on_join(from, out),
             Body::Request(..) => self.on_request(now, from, packet, out),
-            Body::Pressure(body) => self.on_pressure(now, packet.sender.id, body, out),
+            Body::Pressure(body, _) => self.on_pressure(now, packet.sender.id, body, out),
             Body::Checkpoint(body) => self.proposals.hears_checkpoint(body),
             Body::Hello(body, _) => self.on_hello(now, from, packet, body, out),
-            Body::Members(..) | Body::SeatReport(..) | Body::ServiceReport(_) => {} // The screening has read them.
+            Body::Members(..) | Body::SeatReport(..) | Body::ServiceReport(..) => {} // The screening has read them.
             _ => out.ignore(IgnoreReason::ForOthers),
         }
     }
@@ -106,6 +110,14 @@ impl Proposer {
             self.follower.askers.asks(now, packet.sender, body.have_until.get());
         }
         self.repair(now, from, packet, out);
+    }
+
+    /// A learner compares what it has delivered. Whoever answers its requests for batches answers this too.
+    fn on_prefix(&mut self, now: Nanos, from: SocketAddr, question: &wire::Prefix, out: &mut Outbox) {
+        let answers = self.serves_repairs() || self.stands_in_for_leader(now);
+        if let Some(answer) = self.proposals.prefix(question.asked.get()).filter(|_| answers) {
+            out.send(To::Peer(from), &answer, &[]);
+        }
     }
 
     /// A receiver tells the leader how far it has read, and how much room it has.

@@ -1,12 +1,13 @@
 //! From decided entries to values: lines for a reader of stdout, or a list for a program.
 
+use super::digest::Digest;
 use super::log_state::{LogState, UnfinishedValues, empty};
 use super::output::LineOutput;
 use super::succession;
 use super::value_list::{Position, ValueList, ValueOrigin};
 use crate::protocol::json_line;
 use crate::protocol::safety::sessions::{self, EntryVerdict, Sessions};
-use wire::{Batch, Entry};
+use wire::{Batch, Entry, level};
 
 /// How values are delivered.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
@@ -23,6 +24,7 @@ pub enum ValueFormat {
 /// Joins the entries of each session, and cuts them into values.
 pub struct Deliver {
     sessions: Sessions,
+    digest: Digest,
     pub format: ValueFormat,
     /// Values before this position are not delivered. It names the log that is followed.
     pub from: Position,
@@ -41,6 +43,7 @@ impl Deliver {
         let lists = format == ValueFormat::List;
         Deliver {
             sessions: Sessions::default(),
+            digest: Digest::default(),
             format,
             from,
             tails: UnfinishedValues::default(),
@@ -54,6 +57,18 @@ impl Deliver {
         &self.sessions
     }
 
+    /// Of all instances so far, also those without a delivered value.
+    #[inline]
+    pub fn digest(&self) -> &Digest {
+        &self.digest
+    }
+
+    /// The digest that the positions of the present instance carry. Release 0.10 refuses a longer position.
+    #[inline]
+    fn position_digest(&self) -> u64 {
+        if self.sessions.level >= level::HISTORY { self.digest.value() } else { 0 }
+    }
+
     /// The beginning of a client's unfinished value, unless that is at the end of the output.
     #[inline]
     pub fn unfinished(&self, client: u16) -> &[u8] {
@@ -62,8 +77,7 @@ impl Deliver {
 
     /// Goes on from a checkpoint.
     pub fn resume(&mut self, state: LogState) {
-        self.sessions = state.sessions;
-        self.tails = state.unfinished;
+        (self.sessions, self.tails, self.digest) = (state.sessions, state.unfinished, state.digest);
     }
 
     /// What the log amounts to, if nothing was printed: see [`LogState`]. This forgets it.
@@ -85,6 +99,7 @@ impl Deliver {
     ) {
         self.index = 0;
         self.sessions.instance = instance;
+        self.digest.instance(batch);
         for (entry, tail) in sessions::entries(batch, tail) {
             match self.sessions.apply(&entry, tail) {
                 verdict if entry.is_migration() => {
@@ -106,6 +121,9 @@ impl Deliver {
                 | EntryVerdict::Checkpoint
                 | EntryVerdict::Closed => {}
             }
+        }
+        if self.sessions.end.instance == instance && self.sessions.end.index > 0 {
+            self.sessions.end.digest = self.position_digest();
         }
     }
 
@@ -159,12 +177,12 @@ impl Deliver {
 
     /// Delivers value by value, with what belongs to each.
     fn each(&mut self, instance: u64, entry: &Entry<'_>, whole: usize, held: &[u8], output: &mut LineOutput) {
-        let session = self.sessions.get(entry.client);
+        let (session, digest) = (self.sessions.get(entry.client), self.position_digest());
         let mut sequence = session.values.wrapping_sub(entry.count().into());
         let tail = self.tails.of(entry.client);
         let mut values = entry.values();
         loop {
-            let position = Position { log_id: self.from.log_id, instance, index: self.index };
+            let position = Position { log_id: self.from.log_id, instance, index: self.index, digest };
             let origin = ValueOrigin { position, client: entry.client, session: entry.incarnation, sequence };
             if self.format == ValueFormat::List && tail.is_empty() && position >= self.from {
                 self.index += self.values.add_held(origin, values, held);
@@ -312,7 +330,7 @@ mod tests {
     #[test]
     fn a_position_within_an_instance_leaves_out_what_comes_before_it() {
         for format in [ValueFormat::Value, ValueFormat::Json, ValueFormat::List] {
-            let from = Position { log_id: 0, instance: 1, index: 2 };
+            let from = Position::new(0, 1, 2);
             let mut learner = Learner::new(format, from);
             learner.prints(0, &[(1, 5, 0, b"zero\nbe")]);
             let printed = learner.prints(1, &[(1, 5, 1, b"gun\none\ntw"), (2, 5, 0, b"two\nthree\n")]);

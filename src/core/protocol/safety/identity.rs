@@ -155,7 +155,7 @@ impl IdentityCheck {
             out.ignore(IgnoreReason::OtherCluster);
             return false;
         }
-        if let Body::ProcessStatus(_) | Body::BlackHoles(..) = packet.body {
+        if let Body::ProcessStatus(..) | Body::BlackHoles(..) = packet.body {
             out.ignore(IgnoreReason::ForOthers);
             return false; // only people look at it, and nothing may depend on it
         }

@@ -52,12 +52,14 @@ pub fn place(position: Position, state: &Sessions, extent: Extent) -> Place {
                 Some(until) if position.offset() > shared_end(until) => {
                     return Place::Lost { kept_until: shared_end(until).0 };
                 }
+                // The fork may have cut or replaced that instance.
+                Some(until) if position.instance == shared_end(until).0 => here.digest = 0,
                 Some(_) => {}
                 None if state.origin.is_some_and(|end| precedes(position, end, &ancestors[at..])) => {
                     return Place::Earlier;
                 }
                 None => {
-                    (here.instance, here.index) = (0, 0);
+                    here = Position::new(extent.log_id, 0, 0);
                     break;
                 }
             }
@@ -170,7 +172,7 @@ mod tests {
     use crate::protocol::random::Random;
 
     fn at(log_id: u32, instance: u64, index: u32) -> Position {
-        Position { log_id, instance, index }
+        Position::new(log_id, instance, index)
     }
 
     /// The model keeps the whole order, and with each position the values up to it.

@@ -26,6 +26,11 @@ pub struct Memory {
     pub(in crate::protocol) segment_len: u64,
     /// The journal is known to hold no saved position of a replica.
     pub(in crate::protocol) is_level_1: bool,
+    /// The highest protocol level that the journal's format shows.
+    pub(in crate::protocol) level: u8,
+    /// Since when all servers have supported a higher level than the log has, in seconds since 1970. The host
+    /// stores it beside the journal.
+    pub upgraded_at_s: Option<u64>,
     /// By instance: the ballot of an accepted batch that is damaged.
     damaged: BTreeMap<u64, Ballot>,
     /// See [`Memory::with_cache`].
@@ -58,7 +63,7 @@ impl Recall for Memory {
 
     fn opened(&mut self, log: OpenedLog) {
         (self.volume, self.segment_len) = (Some(log.volume), log.segment_len);
-        self.has_past = log.has_past;
+        (self.has_past, self.level) = (log.has_past, log.level);
         self.is_level_1 = !log.level_2 && self.damaged.is_empty();
     }
 }
@@ -149,6 +154,7 @@ impl Memory {
             }
             LogRecord::Promised { .. }
             | LogRecord::Membership(_)
+            | LogRecord::Peer(_)
             | LogRecord::Checkpoint(_)
             | LogRecord::Index { .. } => {}
         }

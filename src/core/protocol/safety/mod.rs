@@ -19,10 +19,12 @@
 //! | [`entry_ring`] | a client never changes an entry that it has sent |
 //! | [`epochs`] | how the voters change inside one log |
 //! | [`identity`] | whose packets count: those of the same configuration |
+//! | [`last_batch`] | what readers compare at level 6, in place of the digest |
 //! | [`learned_log`] | what a learner delivers, and in which order |
 //! | [`lineage`] | which logs a log continues, and where that puts a position |
 //! | [`log_follower`] | which log a process follows, when the acceptors begin a new one |
 //! | [`log_state`] | what the log below an instance amounts to |
+//! | [`marks`] | how far the other voters have come, so that none forgets its votes unnoticed |
 //! | [`matching`] | whether an acceptor holds the same order as its peers |
 //! | [`membership`] | which acceptors may vote, after one has lost its memory |
 //! | [`memory`] | what an acceptor knows again after a restart |
@@ -30,6 +32,7 @@
 //! | [`output`] | where the values lie until a learner has printed them |
 //! | [`persist`] | nothing leaves before what it says is durable |
 //! | [`phase1`] | which batch a new leader must propose |
+//! | [`position`] | how a reader names its place in the order |
 //! | [`proposals`] | what a leader proposes: one batch per instance in its ballot |
 //! | [`quorum`] | who the acceptors are, and whose votes count |
 //! | [`ranges`] | sets of instances |
@@ -77,10 +80,12 @@ pub mod digest;
 pub mod entry_ring;
 pub mod epochs;
 pub mod identity;
+pub mod last_batch;
 pub mod learned_log;
 pub mod lineage;
 pub mod log_follower;
 pub mod log_state;
+pub mod marks;
 pub mod matching;
 pub mod membership;
 pub mod memory;
@@ -88,6 +93,7 @@ pub mod migration;
 pub mod output;
 pub mod persist;
 pub mod phase1;
+pub mod position;
 pub mod proposals;
 pub mod quorum;
 pub mod ranges;

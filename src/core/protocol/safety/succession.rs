@@ -59,7 +59,7 @@ const RESERVE: u8 = 1;
 const END: u8 = 2;
 const BEGIN: u8 = 3;
 
-/// A [`Position`], in a checkpoint or a command.
+/// A [`Position`] without its digest, in a checkpoint or a command.
 #[derive(Clone, Copy, Debug, Default, FromBytes, IntoBytes, Immutable, KnownLayout, Unaligned)]
 #[repr(C)]
 pub struct PositionRecord {
@@ -70,14 +70,14 @@ pub struct PositionRecord {
 
 impl From<Position> for PositionRecord {
     fn from(position: Position) -> PositionRecord {
-        let Position { log_id, instance, index } = position;
+        let Position { log_id, instance, index, .. } = position;
         PositionRecord { log_id: log_id.into(), instance: instance.into(), index: index.into() }
     }
 }
 
 impl From<PositionRecord> for Position {
     fn from(record: PositionRecord) -> Position {
-        Position { log_id: record.log_id.get(), instance: record.instance.get(), index: record.index.get() }
+        Position::new(record.log_id.get(), record.instance.get(), record.index.get())
     }
 }
 
@@ -223,7 +223,7 @@ mod tests {
         let successor = "new".to_owned();
         assert_eq!(command(&mut old, 0, Command::End { successor: "new" }), LogPhase::Ended { successor });
         let end = old.sessions.order_end(OLD);
-        assert_eq!(end, Position { log_id: OLD, instance: 0, index: 1 });
+        assert_eq!(end, Position::new(OLD, 0, 1));
         (old, end)
     }
 
@@ -243,7 +243,7 @@ mod tests {
         assert_eq!(new.sessions.order_end(OLD + 1), end, "there is no later value yet");
         assert_eq!(decide(&mut new, 1, 0, 1, b"a\n"), EntryVerdict::Duplicate);
         assert_eq!(decide(&mut new, 1, 1, 1, b"value\n"), EntryVerdict::Deliver { fresh: false });
-        assert_eq!(new.sessions.order_end(OLD + 1), Position { log_id: OLD + 1, instance: 4, index: 1 });
+        assert_eq!(new.sessions.order_end(OLD + 1), Position::new(OLD + 1, 4, 1));
     }
 
     #[test]

@@ -19,7 +19,7 @@ fn run(path: &Path, until: u64) -> io::Result<()> {
     for instance in from..until {
         let mut output = LineOutput::default();
         output.print(|bytes| bytes.extend_from_slice(VALUES[instance as usize].as_bytes()));
-        output.position = Some(Position { log_id: 7, instance: instance + 1, index: 0 });
+        output.position = Some(Position::new(7, instance + 1, 0));
         output.checksum = Some(100 + instance);
         stdout.print(&output, &[], |_| false)?;
     }
@@ -139,7 +139,7 @@ fn a_file_that_is_emptied_just_before_a_write_is_not_taken_for_an_older_copy() {
     let mut file = open(&path);
     file.begin([&b"two\n"[..]].into_iter()).unwrap();
     fs::write(&path, "two\n").unwrap();
-    file.commit(4, Some(Position { log_id: 7, instance: 2, index: 0 })).unwrap();
+    file.commit(4, Some(Position::new(7, 2, 0))).unwrap();
     drop(file);
     run(&path, 4).unwrap();
     assert_eq!(fs::read_to_string(&path).unwrap(), VALUES[1..].concat());
@@ -159,7 +159,7 @@ fn a_file_that_was_rotated_behind_a_link_is_finished_after_a_crash() {
 
 #[test]
 fn a_checksum_counts_only_for_its_own_position_and_is_never_needed() {
-    let later = Position { log_id: 7, instance: 3, index: 0 };
+    let later = Position::new(7, 3, 0);
     for mishap in 0..5 {
         let directory = tempfile::tempdir().unwrap();
         let [path, checksums] = ["order", "order.checksum"].map(|name| directory.path().join(name));

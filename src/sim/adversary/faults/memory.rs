@@ -107,6 +107,9 @@ impl Adversary {
         if !self.cluster.durable || !world.has_settled_volume(id as u16) || world.is_moving() {
             return;
         }
+        if self.chance.percent(40) {
+            return self.machine_goes_back(id);
+        }
         let has_copy = world.has_old_copy(id as u16);
         let moves = !has_copy && self.chance.percent(80);
         if moves {
@@ -121,6 +124,17 @@ impl Adversary {
         let time = self.chance.pick(&[1, 100, 2_000]);
         self.say(format!("wait {time}ms"));
         self.say(format!("revive acceptor {id}"));
+    }
+
+    /// A whole machine goes back to a snapshot, with its mount marker. All other faults stay.
+    fn machine_goes_back(&mut self, id: u64) {
+        let suspect = self.cluster.suspect;
+        self.say(format!("acceptor {id} takes a snapshot"));
+        self.next_client("10 values at 100/s");
+        self.say(format!("pass {}ms", suspect + 100)); // Announcements come with the heartbeats.
+        self.say(format!("acceptor {id} goes back alone"));
+        self.say(format!("wait {}ms", suspect / 2));
+        self.say(format!("acceptor {id} is emptied unless it has noticed"));
     }
 
     pub(super) fn disk_misbehaves(&mut self, _: &World) {

@@ -68,7 +68,7 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.quoted("to", body.to());
             tail(object, &tails[0], ranges.as_bytes());
         }
-        Body::ProcessStatus(body) => status(object, body),
+        Body::ProcessStatus(body, _) => status(object, body),
         Body::Probe(body, filling) => {
             if let Some(way) = body.way() {
                 object.quoted("way", way);
@@ -114,13 +114,13 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             object.objects("digests", body.digests(), digest);
             object.text("problem", &String::from_utf8_lossy(problem));
         }
-        Body::ServiceReport(body) => {
+        Body::ServiceReport(body, _) => {
             object.text("service", &body.service.to_string());
             fields(object, declared, bytes, &["replica", "service"]);
             object.quoted("applied", body.replica.applied);
             object.objects("digests", body.replica.digests(), digest);
         }
-        Body::ComparisonReport(body) => {
+        Body::ComparisonReport(body, _) => {
             object.text("service", &body.service.to_string());
             fields(object, declared, bytes, &["service", "states", "outcomes"]);
             for (name, recent) in [("digests", body.states), ("outcomes", body.outcomes)] {
@@ -138,14 +138,14 @@ pub fn tell(object: &mut Object, packet: &Packet) {
                 object.quoted("fingerprint", format_args!("{:08x}", one.fingerprint.get()));
             });
         }
-        Body::Admission(body) => {
+        Body::Admission(body, _) => {
             fields(object, declared, bytes, &["incarnation", "verdict", "address", "port"]);
             // The header has an `incarnation` too.
             object.quoted("guest", format_args!("{:016x}", body.incarnation.get()));
             object.quoted("verdict", body.verdict().map_or("", |verdict| verdict.name()));
             object.quoted("holder", body.holder());
         }
-        Body::Reach(body) => {
+        Body::Reach(body, _) => {
             object.number("acceptors", body.acceptors);
             fields(object, declared, bytes, &["acceptors"]);
         }
@@ -168,6 +168,23 @@ pub fn tell(object: &mut Object, packet: &Packet) {
             });
         }
     }
+    if let [Tail { what: TailContent::Extensions(known), .. }] = tails {
+        packet.body.with_tails(|each| extensions(object, known, each[0]));
+    }
+}
+
+/// Prints each extension of a report with its tag, and with its fields if the tag is known.
+fn extensions(object: &mut Object, known: &[(u8, &Struct)], mut bytes: &[u8]) {
+    object.objects(
+        "extensions",
+        std::iter::from_fn(|| wire::split_extension(&mut bytes)),
+        |object, (tag, body)| {
+            object.number("tag", tag);
+            if let Some((_, of)) = known.iter().find(|(known, _)| *known == tag) {
+                fields(object, of, body, &[]);
+            }
+        },
+    );
 }
 
 /// Prints the fields of a struct, except those named in `without`.
@@ -203,7 +220,8 @@ fn fields(object: &mut Object, of: &Struct, bytes: &[u8], without: &[&str]) {
 fn tail(object: &mut Object, tail: &Tail, bytes: &[u8]) {
     match tail.what {
         TailContent::Bytes { .. } => object.piece(bytes),
-        TailContent::Padding => {} // the length of the packet tells it
+        TailContent::Padding => {}       // the length of the packet tells it
+        TailContent::Extensions(_) => {} // `tell` prints them for every kind.
         TailContent::Records { then_bytes: Some(_), .. } => {
             if let Some(batch) = Batch::parse(bytes) {
                 entries(object, batch);

@@ -9,7 +9,8 @@ use crate::procedures::archive::{
     ArchiveError, ArchiveFile, ArchiveSource, ArchiverWarning, Catalog, DeletionCause, FileKind, Timestamp,
 };
 use crate::protocol::Nanos;
-use crate::protocol::safety::continuity::{BatchChecksum, EarlierRun};
+use crate::protocol::safety::continuity::EarlierRun;
+use crate::protocol::safety::last_batch::BatchChecksum;
 use crate::pure_std::io;
 use crate::replica::store::Directory;
 use alloc::vec::Vec;
@@ -74,13 +75,15 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             tail = self.read_tail(last);
         }
         self.take_changes();
-        let ((last_batch, current), end) = (tail.unwrap_or_default(), self.archive.catalog.end());
+        let ((seen, current), end) = (tail.unwrap_or_default(), self.archive.catalog.end());
         if self.fetched == Timestamp(0) || end < self.store.end {
             (self.fetched, self.durable) = (current, Timestamp(0));
         }
         (self.store.end, self.pass.next) = (end, end);
-        self.pass.archived = EarlierRun { log_id: self.archive.log_id, until: end.unwrap_or(0), last_batch };
-        self.pass.from = last_batch.map(|batch| batch.instance).or(end).unwrap_or(0);
+        let until = end.unwrap_or(0);
+        let digest = seen.digest.filter(|_| seen.until == until);
+        self.pass.archived = EarlierRun { log_id: self.archive.log_id, until, digest, ..seen };
+        self.pass.from = self.pass.archived.compared_instance().unwrap_or(until);
         // An earlier run may have died before it synced the name of its last file.
         self.store.sync().unwrap_or_else(|error| self.fail(now, error));
         Ok(())
@@ -226,9 +229,9 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
             self.upkeep.are_limits_stored || self.store.store_limits(self.options.retention).is_ok();
     }
 
-    /// Returns the last batch in this file that is no no-op, and when the archiver was up to date
-    /// then.
-    fn read_tail(&mut self, file: ArchiveFile) -> Option<(Option<BatchChecksum>, Timestamp)> {
+    /// Returns what this file says of its log, and when the archiver was up to date then. A file without a
+    /// digest is known by its last batch that is no no-op.
+    fn read_tail(&mut self, file: ArchiveFile) -> Option<(EarlierRun, Timestamp)> {
         self.archive.try_file(file, |source| {
             let (contents, mut reader, mut last) = (source.contents()?, source.reader()?, None);
             for instance in file.first..file.until {
@@ -236,7 +239,13 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
                 let checksum = batch.map(|batch| BatchChecksum::of(batch.as_bytes()));
                 last = checksum.map(|checksum| BatchChecksum { instance, checksum }).or(last);
             }
-            Ok((last, Timestamp(reader.sighting().map_or(0, |sighting| sighting.current))))
+            let seen = EarlierRun {
+                log_id: contents.log_id,
+                until: file.until,
+                digest: contents.digest,
+                last_batch: last,
+            };
+            Ok((seen, Timestamp(reader.sighting().map_or(0, |sighting| sighting.current))))
         })
     }
 }

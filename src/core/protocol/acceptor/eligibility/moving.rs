@@ -9,58 +9,26 @@
 //! Without a list, or with multicast, an acceptor cannot know that it has moved. The objection of a
 //! voter still ends it, but only after its first packets.
 
+use super::objections::LACKS_VOTES;
 use super::{AcceptorTimer, Eligibility, Nanos, has_vote};
-use crate::limits::{ACCEPTORS_MAX, MS};
+use crate::limits::MS;
 use crate::protocol::notice::{Notice, Stop};
-use crate::protocol::outbox::{Outbox, To};
+use crate::protocol::outbox::Outbox;
 use crate::protocol::safety::acceptor_state::AcceptorState;
 use crate::protocol::safety::rights::Hold;
-use core::net::{IpAddr, SocketAddr};
-use wire::{Ballot, Body, JoinAnswer, Members, Packet, ProcessId, Role};
-use zerocopy::FromZeros;
+use core::net::SocketAddr;
+use wire::{Body, Packet, Role};
 
 /// An acceptor on probation announces itself at least this often.
 const REPEAT: Nanos = 100 * MS;
-/// See [`Members::cause`].
-const LACKS_VOTES: u8 = 9;
 
+/// It matters only while [`Hold::Moved`] applies.
 #[derive(Default)]
-pub(super) struct MoveWatch {
-    /// It matters only while [`Hold::Moved`] applies.
-    probation: Probation,
-    /// The most that each other voter has announced.
-    seats: heapless::Vec<SeatProgress, ACCEPTORS_MAX>,
-}
-
-#[derive(Default)]
-struct Probation {
+pub(super) struct Probation {
     /// Since when it has heard a majority.
     heard_since: Option<Nanos>,
     announces_at: Nanos,
     has_explained: bool,
-}
-
-struct SeatProgress {
-    sender: ProcessId,
-    site: (IpAddr, u16),
-    progress: Progress,
-}
-
-/// What a disk holds. It never falls as long as a seat keeps its disk, and a new disk has a later
-/// epoch or life.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Progress {
-    epoch: u16,
-    life: u64,
-    promised: Ballot,
-    top: u64,
-}
-
-impl Progress {
-    fn of(announcement: &JoinAnswer) -> Progress {
-        let (promised, life) = (announcement.ballot.get(), announcement.life.get());
-        Progress { epoch: promised.epoch(), life, promised, top: announcement.top.get() }
-    }
 }
 
 impl Eligibility {
@@ -71,7 +39,7 @@ impl Eligibility {
 
     fn set_probation(&mut self, applies: bool) {
         self.holds.set(Hold::Moved, applies);
-        (self.moves.probation, self.identity.defends_id) = (Probation::default(), !applies);
+        (self.probation, self.identity.defends_id) = (Probation::default(), !applies);
     }
 
     fn may_have_moved(&self, state: &AcceptorState, out: &Outbox) -> bool {
@@ -88,7 +56,7 @@ impl Eligibility {
             2 * self.contacts.heard_lately(now, &self.setup, voters).count_ones() as usize > voters.len();
         let (may_have_moved, has_moved) =
             (self.may_have_moved(state, out), self.new_site(state, out).is_some());
-        let probation = &mut self.moves.probation;
+        let probation = &mut self.probation;
         probation.heard_since = hears_majority.then(|| probation.heard_since.unwrap_or(now));
         // The others ignore it until they have given up on the listed address, which takes longer
         // than `suspect`.
@@ -124,7 +92,7 @@ impl Eligibility {
             _ if !is_of_own_log || sender == self.setup.me => {}
             Body::JoinAnswer(body, _) if body.joiner.get() == 0 && sender.id == self.setup.me.id => {
                 // A host that had the seat earlier is no twin.
-                let is_twin = Progress::of(body).epoch >= membership.epoch();
+                let is_twin = body.ballot.get().epoch() >= membership.epoch();
                 if is_twin && self.holds.has(Hold::Moved) && self.new_site(state, out).is_some() {
                     out.stop(Stop::Twin { at: from });
                 }
@@ -132,21 +100,7 @@ impl Eligibility {
             Body::JoinAnswer(body, _)
                 if body.joiner.get() == 0 && membership.voters().contains(&sender.id) =>
             {
-                // With multicast each start has another port.
-                let site = (from.ip(), if out.host().is_unicast { from.port() } else { 0 });
-                self.moves.seats.retain(|seat| membership.voters().contains(&seat.sender.id));
-                let ahead = self.moves.note(SeatProgress { sender, site, progress: Progress::of(body) });
-                if let Some(Progress { life, .. }) = ahead {
-                    let (life, culprit) = (life.into(), sender.id.into());
-                    let objection = Members {
-                        life,
-                        declined: 1.into(),
-                        culprit,
-                        cause: LACKS_VOTES,
-                        ..Members::new_zeroed()
-                    };
-                    out.send(To::Peer(from), &objection, &[]);
-                }
+                self.check_announcement(from, packet, body, state, out);
             }
             Body::Members(body, _) if (body.cause, body.culprit.get()) == (LACKS_VOTES, self.setup.me.id) => {
                 // A disk that was only not mounted for a while has an earlier life, and rejoins as
@@ -167,20 +121,5 @@ impl Eligibility {
         {
             self.contacts.hears_acceptor(now, packet.sender.id, state.membership().voters());
         }
-    }
-}
-
-impl MoveWatch {
-    /// Notes an announcement. Returns what its seat has announced in another start at another site,
-    /// if that is more.
-    fn note(&mut self, new: SeatProgress) -> Option<Progress> {
-        match self.seats.iter_mut().find(|seat| seat.sender.id == new.sender.id) {
-            Some(known) if new.progress < known.progress => {
-                return (new.site != known.site && new.sender != known.sender).then_some(known.progress);
-            }
-            Some(known) => *known = new,
-            None => _ = self.seats.push(new), // there is room for all voters
-        }
-        None
     }
 }

@@ -121,7 +121,7 @@ impl Eligibility {
     pub(super) fn is_shut_out(&self, packet: &Packet<'_>, state: &AcceptorState) -> bool {
         self.holds.has(Hold::Outsider)
             && !has_vote(state)
-            && !matches!(packet.body, Body::Repair(..) | Body::Checkpoint(_) | Body::Retention(_))
+            && !matches!(packet.body, Body::Repair(..) | Body::Checkpoint(_) | Body::Retention(..))
     }
 
     /// Nobody sends an outsider anything unasked. The answers also tell a successor how far the log has come.

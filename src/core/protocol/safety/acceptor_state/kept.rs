@@ -22,6 +22,7 @@ impl AcceptorState {
 
     /// A proposer reports what replicas have saved.
     pub fn hears_retention(&mut self, body: &Retention, out: &mut Outbox) {
+        self.level = self.level.max(body.level);
         if self.checkpoints.hears(body) {
             self.trim_now(out);
         }

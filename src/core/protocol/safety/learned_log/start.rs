@@ -4,7 +4,6 @@
 //! *searches*: it reads without delivering until it can [`place`] the position. Then it goes back
 //! there, or stops with the reason.
 
-use super::super::continuity::ContinuityCheck;
 use super::super::lineage::{Extent, Place, place};
 use super::super::log_state::LogState;
 use super::super::succession::LogPhase;
@@ -30,9 +29,10 @@ impl LearnedLog {
         self.start.needs_whole_order = self.start.position == Some(Position::START);
     }
 
-    /// Why the learner cannot start where it was asked to.
+    /// Why the learner cannot start where it was asked to, or go on from where it is.
+    #[inline]
     pub fn refusal(&self) -> Option<Stop> {
-        self.start.refusal
+        self.start.refusal.or(self.continuity.is_broken().then_some(Stop::SetBack))
     }
 
     /// Whether it is still unknown how the start position relates to this log.
@@ -65,7 +65,7 @@ impl LearnedLog {
     #[inline]
     pub fn skips_to(&self) -> u64 {
         let known = self.window.known();
-        if self.start.position == Some(HEAD) { known - known % self.digest.interval() } else { 0 }
+        if self.start.position == Some(HEAD) { known - known % self.digest().interval() } else { 0 }
     }
 
     /// Makes a learner that started at [`HEAD`] deliver all further values, as if it had started at the
@@ -134,7 +134,8 @@ impl LearnedLog {
         let may_migrate = state.phase != LogPhase::Open || state.is_unused() && state.lineage.is_empty();
         match self.place(position) {
             Place::Here(from) => {
-                if state.end.offset() > from.offset() {
+                // The search has passed the instance of a digest without comparing it.
+                if state.end.offset() > from.offset() || from.digest != 0 {
                     self.rewind();
                 }
                 (self.start.is_searching, self.deliver.from, self.from) = (false, from, Some(from.instance));
@@ -183,11 +184,11 @@ impl LearnedLog {
 
     /// Forgets what the search has read.
     pub(super) fn rewind(&mut self) {
-        let empty = LogState::new(self.digest.interval());
-        (self.digest, self.begins, self.reader) = (empty.digest.clone(), 0, None);
+        let empty = LogState::new(self.digest().interval());
+        (self.begins, self.reader) = (0, None);
         (self.skipped_end, self.pieces_until) = (Position::START, 0);
         self.deliver.resume(empty);
-        self.continuity = ContinuityCheck::default();
+        self.forget_history();
         self.window.go_to(0);
     }
 }

@@ -61,6 +61,15 @@ impl AcceptorState {
         self.become_blank(now, false, out)
     }
 
+    /// Its memory has turned out to be an old copy, so it rejoins with its batches and without its life.
+    pub fn distrust_memory(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
+        if self.membership.is_member() {
+            return self.become_blank(now, false, out);
+        }
+        self.membership.memory = None;
+        MembershipChange::None
+    }
+
     /// Is blank from now on. With `remembers` it has forgotten nothing, but others say that its
     /// life is over.
     pub(super) fn become_blank(&mut self, now: Nanos, remembers: bool, out: &mut Outbox) -> MembershipChange {
@@ -297,7 +306,7 @@ impl AcceptorState {
                 out,
             );
         }
-        self.membership.ask(now, out);
+        self.membership.ask(now, self.level, out);
         match self.membership.outvoted(now) {
             Some(new) => self.leave_log(now, self.membership.home(), new, out),
             None => MembershipChange::None,

@@ -46,7 +46,10 @@ impl Proposals {
         let (_, batch) = self.window.get(instance).expect("what was decided is held");
         match reader.instance(instance, batch) {
             Ok(None) => return,
-            Ok(Some(state)) => (self.state, self.applied) = (state, reader.place.at),
+            Ok(Some(state)) => {
+                (self.state, self.applied) = (state, reader.place.at);
+                self.trail.push(&self.state.digest);
+            }
             Err(NoCheckpoint) => {}
         }
         self.abandon_checkpoint();

@@ -62,7 +62,10 @@ impl Proposals {
             self.state.unfinished.set(client, learned.unfinished(client));
             self.state.sessions.end = theirs.end;
         }
-        self.state.digest.clone_from(learned.digest());
+        for instance in first..until {
+            self.state.digest.instance(self.window.get(instance).expect("what was decided is held").1);
+            self.trail.push(&self.state.digest);
+        }
         self.applied = until;
         self.window.go_to(until);
         Some(clients)

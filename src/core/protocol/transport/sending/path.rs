@@ -2,12 +2,13 @@
 
 use super::Sender;
 use crate::protocol::{Nanos, Outbox};
-use wire::ProcessStatus;
+use wire::{Extensions, PathRate};
 
 impl Sender {
-    /// Writes what the path carries into the status.
-    pub(crate) fn report(&self, status: &mut ProcessStatus) {
-        status.set_path_rate(self.path.rate());
+    /// What the path carries, for the status.
+    pub(crate) fn report(&self) -> Extensions {
+        let path_rate = Some(PathRate { bytes_per_second: self.path.rate().into() });
+        Extensions { path_rate, ..Extensions::default() }
     }
 
     /// Tells the driver how the path stands, so that it can choose relays.

@@ -282,6 +282,21 @@ impl Liar {
                 let [asked, first, until, digest, top] = [(); 5].map(|()| U64::new(self.instance(input)));
                 self.encode(sender, flags, &wire::LogDigest { asked, first, until, digest, top }, &[], input)
             }
+            Kind::Upgrade => {
+                let age = (input.byte() % 2 == 1).then(|| self.instance(input) as u32);
+                let body = wire::Upgrade { hears_older: input.byte() % 2, ..wire::Upgrade::new(age) };
+                self.encode(sender, flags, &body, &[], input)
+            }
+            Kind::Objection => {
+                let (start, top) = (self.addressee(input).incarnation.into(), self.instance(input).into());
+                let body = wire::Objection { start, ballot: self.ballot(input).into(), top };
+                self.encode(sender, flags, &body, &[], input)
+            }
+            Kind::Prefix => {
+                let [asked, until, digest] = [(); 3].map(|()| U64::new(self.instance(input)));
+                let body = wire::Prefix { asked, until, digest, ballot: self.ballot(input).into() };
+                self.encode(sender, flags, &body, &[], input)
+            }
             Kind::Reach => {
                 let body = wire::Reach { acceptors: input.byte(), askers: [input.byte(); 32] };
                 self.encode(sender, flags, &body, &[], input)
