@@ -33,7 +33,7 @@ fn clients_wait_for_a_stopped_service_until_it_is_released() {
     let replica =
         Replica::open(&config, 7, cluster.conf().with_file_name("replica"), Stateless(None)).unwrap();
     replica.call(b"first", PATIENCE).unwrap();
-    assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 6 already"));
+    assert!(tool("upgrade", &[]).succeeds().stderr.contains("level 7 already"));
     assert!(tool("release", &["--yes"]).fails().stderr.contains("replica 7 still runs"));
     drop(replica);
 

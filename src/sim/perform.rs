@@ -242,6 +242,7 @@ impl World {
             Expectation::CaughtUp { within } => self.until(now + within, World::has_caught_up)?,
             Expectation::ClientsDone { within } => {
                 self.until(late + within, |world| !world.is_running(Role::Client, None))?
+                    || self.awaits_recovery()
             }
             Expectation::AtMost(most, counter) => {
                 let count = |counts: &Counts| match counter {

@@ -16,7 +16,7 @@ fn import(values: u64) -> String {
 fn an_import_fills_a_narrow_link_and_lets_other_values_pass() {
     for (conditions, queue) in [("", 64), ("", 1500), ("links take 15ms", 64), ("", 16)] {
         run_seed(
-            2,
+            1,
             &format!(
                 "{conditions}; {NODES}; links carry 10 Mbit/s behind {queue} KiB; {}; pass 2s; expect at most 0 campaigns; \
              begin counting; expect 1400 more delivered within 2s; expect at most 100 drops; \

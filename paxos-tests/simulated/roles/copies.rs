@@ -55,7 +55,7 @@ fn one_peer_disputes_a_log_and_only_a_majority_discards_it() {
 #[test]
 fn a_longer_log_is_not_served_beside_a_leader_that_lacks_its_end() {
     has_set_one_log_aside(&run(&format!(
-        "{QUICK} {THREE} {SNAPSHOTS} crash acceptor 3; {TWO_GO_BACK} pass 1s; {THIRD_BOOTS} pass 1s; \
+        "programs have level 6; {QUICK} {THREE} {SNAPSHOTS} crash acceptor 3; {TWO_GO_BACK} pass 1s; {THIRD_BOOTS} pass 1s; \
          expect status finds log-disputed; {WRITES} {ONE_ORDER}"
     )));
 }
@@ -63,10 +63,19 @@ fn a_longer_log_is_not_served_beside_a_leader_that_lacks_its_end() {
 #[test]
 fn a_longer_log_is_kept_if_its_node_is_in_the_first_majority() {
     let world = run(&format!(
-        "{QUICK} {THREE} {SNAPSHOTS} crash acceptors; revive acceptor 1 with an older disk; {THIRD_BOOTS} {WRITES} \
-         revive acceptor 2 with an older disk; {ONE_ORDER}"
+        "programs have level 6; {QUICK} {THREE} {SNAPSHOTS} crash acceptors; revive acceptor 1 with an older disk; \
+         {THIRD_BOOTS} {WRITES} revive acceptor 2 with an older disk; {ONE_ORDER}"
     ));
     assert!(world.ended().iter().all(|ended| ended.who.role == wire::Role::Client), "{:?}", world.ended());
+}
+
+#[test]
+fn a_majority_with_older_snapshots_than_a_witness_waits_for_a_recovery() {
+    let world = run(&format!(
+        "{QUICK} {THREE} {SNAPSHOTS} crash acceptor 3; {TWO_GO_BACK} pass 1s; {THIRD_BOOTS} pass 3s; \
+         expect status finds no-majority"
+    ));
+    assert_eq!(world.tally().get("revert noticed"), Some(&2));
 }
 
 #[test]

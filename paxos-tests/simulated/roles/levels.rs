@@ -129,7 +129,7 @@ fn a_learner_without_a_live_level_holds_nothing_back() {
 fn upgraded(acceptors: &str) -> String {
     format!(
         "programs have level 6; suspicion after 400ms; {acceptors}; 2 proposers; 1 learner; {USED}; \
-         programs have levels 6 to 7; rollbacks are possible for 20s; restart acceptor 1; pass 1s; \
+         programs have levels 6 to 7; rollbacks are possible for 60s; restart acceptor 1; pass 1s; \
          restart acceptor 2; pass 1s; restart acceptor 3; restart proposer 1; restart proposer 2; restart learner 1;"
     )
 }
@@ -142,7 +142,7 @@ fn a_log_rises_by_itself_after_the_time_for_a_rollback_which_counts_across_resta
         "restart acceptor 1; pass 1s; restart acceptor 2; pass 1s; restart acceptor 3; crash proposer 1;";
     for (acceptors, restarts) in [("3 durable acceptors", power_cut), ("3 acceptors", in_turn)] {
         run(&format!(
-            "{} pass 12s; {restarts} pass 4s; expect level 6 within 0s; expect level 7 within 9s; \
+            "{} pass 35s; {restarts} pass 20s; expect level 6 within 0s; expect level 7 within 9s; \
              client 3 submits 9 values; expect all delivered within 5s",
             upgraded(acceptors)
         ));
@@ -151,11 +151,11 @@ fn a_log_rises_by_itself_after_the_time_for_a_rollback_which_counts_across_resta
 
 #[test]
 fn a_rollback_of_one_server_begins_that_time_anew_and_an_older_learner_holds_the_raise() {
-    for (old, left) in [("acceptor 2", 15), ("proposer 2", 15), ("learner 1", 0)] {
+    for (old, left) in [("acceptor 2", 55), ("proposer 2", 55), ("learner 1", 0)] {
         run(&format!(
-            "{} pass 12s; programs have level 6; restart {old}; pass 30s; expect level 6 within 0s; \
+            "{} pass 12s; programs have level 6; restart {old}; pass 70s; expect level 6 within 0s; \
              programs have levels 6 to 7; restart {old}; pass {left}s; expect level 6 within 0s; \
-             expect level 7 within 12s",
+             expect level 7 within 20s",
             upgraded("3 durable acceptors")
         ));
     }
@@ -191,7 +191,7 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     {
         run(&format!(
             "3 acceptors; start proposer 2; 1 learner; {USED}; begin counting; programs have level 5; {old}; \
-             programs have level 6; start proposer 3; client 2 submits 100 values at 4/s; \
+             programs have levels 6 to 7; start proposer 3; client 2 submits 100 values at 4/s; \
              expect clients done within 26s; expect at most {campaigns} campaigns"
         ));
     }

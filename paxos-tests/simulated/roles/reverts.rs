@@ -63,7 +63,11 @@ fn a_running_learner_stops_when_the_log_regrows_exactly_to_its_position() {
             cluster(seed)
         )
     };
-    sweep_and(2, script, |world| assert!(matches!(stops(world, Role::Learner)[..], [Stop::Conflict { .. }])));
+    sweep_and(2, script, |world| assert_eq!(stops(world, Role::Learner), [Stop::SetBack]));
+    let at_level_6 = |seed| format!("programs have level 6; {}", script(seed));
+    sweep_and(2, at_level_6, |world| {
+        assert!(matches!(stops(world, Role::Learner)[..], [Stop::Conflict { .. }]))
+    });
 }
 
 #[test]

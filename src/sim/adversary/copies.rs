@@ -66,10 +66,14 @@ impl Adversary {
         }
         self.chance.shuffle(&mut ids);
         self.next_client("40 values at 10/s");
-        for id in &ids {
-            self.next_client("10 values of 700 bytes at 100/s");
-            let time = self.chance.pick(&[1, 60, 200]);
-            self.wait_out(time);
+        // Snapshots of one moment have no witness, so their majority goes on with another history.
+        let together = if self.chance.percent(50) { ids.len() / 2 + 1 } else { 1 };
+        for (at, id) in ids.iter().enumerate() {
+            if at == 0 || at >= together {
+                self.next_client("10 values of 700 bytes at 100/s");
+                let time = self.chance.pick(&[1, 60, 200]);
+                self.wait_out(time);
+            }
             self.say(format!("acceptor {id} takes a snapshot"));
             if self.chance.percent(10) {
                 self.say("restart proposer 1");

@@ -45,7 +45,7 @@ impl Adversary {
     /// Its leaders raise a log to the lowest live level at once, and further when the time for a rollback is over.
     fn start_this_release(&mut self) {
         self.say(format!("programs have levels {} to {}", level::LOWEST, level::HIGHEST));
-        let seconds = self.chance.pick(&[1, 5, 20, 600_000]);
+        let seconds = self.chance.pick(&[1, 5, 20, 80_000]);
         self.say(format!("rollbacks are possible for {seconds}s"));
     }
 

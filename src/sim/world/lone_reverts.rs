@@ -112,6 +112,9 @@ impl World {
     /// When its disk holds all that it has said.
     pub(super) fn check_objection(&mut self, me: ProcessId) -> Checked {
         self.count("revert noticed");
+        if self.checker.is_suspended() {
+            self.reverts.objected.insert(me.id);
+        }
         let has_cause = self.checker.is_suspended() || !self.storage.is_intact(me.id);
         hold!(has_cause, Memory, "{me} has forgotten nothing, and loses its vote");
         Ok(())

@@ -14,7 +14,7 @@ use paxos_core::journal::Owner;
 use paxos_core::protocol::safety::output::LineOutput;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use wire::{Packet, Role};
 
 #[derive(Default)]
@@ -27,6 +27,8 @@ pub(super) struct Reverts {
     /// By learner: what it stores with its output.
     bookmarks: BTreeMap<u16, (Position, Option<u64>)>,
     learners_resume: bool,
+    /// The acceptors that have learned from a peer that their disks went back.
+    pub objected: BTreeSet<u16>,
 }
 
 impl Reverts {
@@ -85,7 +87,7 @@ impl World {
     /// When one still waits at `end`, or a learner has gone on behind values that the log has lost.
     pub(crate) fn await_followers(&mut self, end: Nanos) -> Checked {
         self.until(end, |world| world.stranded().is_none())?;
-        if let Some(role) = self.stranded() {
+        if let Some(role) = self.stranded().filter(|_| !self.awaits_recovery()) {
             hold!(false, SeenLog, "{} neither follows the log nor ends", role.me);
         }
         let Some(former) = self.reverts.former.clone() else { return Ok(()) };
@@ -102,6 +104,15 @@ impl World {
         learners.try_for_each(|me| {
             log.check_continues(&former, me, seen_until.get(&me.id).map_or(0, |until| *until))
         })
+    }
+
+    /// Whether several disks have gone back, and so many acceptors know it that the others cannot help them to
+    /// rejoin. The cluster then rightly waits for its operator.
+    pub(crate) fn awaits_recovery(&self) -> bool {
+        let serving = self.serving_acceptors();
+        self.reverts.former.is_some()
+            && 2 * serving.len() <= self.acceptors.len()
+            && self.reverts.objected.iter().any(|id| !serving.contains(id))
     }
 
     fn stranded(&self) -> Option<RoleView<'_>> {
@@ -168,7 +179,7 @@ impl World {
             if self.is_level() {
                 break;
             } else if self.now >= end {
-                return Ok(false);
+                return Ok(self.awaits_recovery());
             }
             self.restart_ended_servers()?;
             if self.now > begun.midpoint(end) {

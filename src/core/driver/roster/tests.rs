@@ -9,7 +9,7 @@ const LAYOUT: Layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
 const S: Nanos = 1_000 * MS;
 
 fn process(role: Role, id: u16) -> ProcessId {
-    ProcessId { role, id, incarnation: 7 }
+    ProcessId { role, id, incarnation: 77 }
 }
 
 fn roster(role: Role, id: u16) -> Roster {

@@ -144,7 +144,7 @@ impl Bench {
     fn turn(&mut self) {
         let sent = self.driver.turn();
         self.sent.extend(sent);
-        let asks = |line: &String| line.as_str() == "P1 hello level 6 (ask) → acceptors";
+        let asks = |line: &String| line.as_str() == "P1 hello level 7 (ask) → acceptors";
         if self.sent.extract_if(.., |line| asks(line)).count() > 0 && self.answered {
             self.votes(1, Ballot::ZERO, &[]);
             self.votes(2, Ballot::ZERO, &[]);

@@ -213,6 +213,7 @@ fn endless_campaigns_on_a_full_disk_leave_space_for_promises_after_a_restart() {
         assert!(durable.journal.room() == 0 && durable.bench.role.promised() > promised);
         promised = durable.bench.role.promised();
         durable = durable.restarted();
+        durable.bench.now += 5_000 * crate::limits::MS; // No peer answers its start.
     }
 }
 

@@ -3,7 +3,7 @@
 use super::*;
 
 /// It comes with each promise in an empty log.
-const GREETING: &str = "A1 hello level 6 → P1";
+const GREETING: &str = "A1 hello level 7 → P1";
 
 // [Lamport01 §2.2, phase 1 (b)]
 #[test]

@@ -168,7 +168,7 @@ fn the_first_value_of_a_log_waits_until_the_level_of_each_acceptor_is_known() {
     (1..=2).for_each(|acceptor| bench.promises(acceptor, OWN, 0..0, 0, &[]));
     bench.says("");
     bench.submits(0);
-    assert_eq!(bench.says(""), ["P1 hello level 6 (ask) → A2"]);
+    assert_eq!(bench.says(""), ["P1 hello level 7 (ask) → A2"]);
     greets(&mut bench, 2);
-    assert_eq!(bench.says("2a")[0], "P1 2a 1.P1 i0 decided<0: level 6 → acceptors");
+    assert_eq!(bench.says("2a")[0], "P1 2a 1.P1 i0 decided<0: level 7 → acceptors");
 }
