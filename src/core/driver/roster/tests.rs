@@ -9,7 +9,7 @@ const LAYOUT: Layout = Layout { packet: 1472, cluster: 5, trailer: 0 };
 const S: Nanos = 1_000 * MS;
 
 fn process(role: Role, id: u16) -> ProcessId {
-    ProcessId { role, id, incarnation: 77 }
+    ProcessId { role, id, incarnation: 17 }
 }
 
 fn roster(role: Role, id: u16) -> Roster {
@@ -116,7 +116,7 @@ fn a_listed_process_that_speaks_from_elsewhere_gets_its_copies_there() {
 #[test]
 fn a_replaced_host_that_restarts_takes_no_copies_from_the_member_in_the_list() {
     let member = ("10.0.0.2:7000", process(Role::Acceptor, 2));
-    let replaced = ("10.0.0.9:7000", ProcessId { incarnation: 8, ..member.1 });
+    let replaced = ("10.0.0.9:7000", ProcessId { incarnation: 18, ..member.1 });
     for order in [[member, replaced], [replaced, member]] {
         let (mut roster, mut buffer) = (roster(Role::Proposer, 1), [0; 100]);
         let mut out = Outbox::new(LAYOUT, roster.me);
@@ -142,7 +142,7 @@ fn a_client_greets_the_successor_of_a_host_that_it_still_hears_and_sends_to_both
     client.turn(0, &mut out);
     assert_eq!(out.queued(&[]).map(|(to, _)| to).collect::<Vec<_>>(), [To::Peer(address("10.0.0.9:6000"))]);
     assert_eq!(client.gets(Role::Proposer), ["10.0.0.1:6000", "10.0.0.2:6000", "10.0.0.9:6000"]);
-    client.hears_of(0, "10.0.0.9:6000", ProcessId { incarnation: 8, ..leader });
+    client.hears_of(0, "10.0.0.9:6000", ProcessId { incarnation: 18, ..leader });
     assert_eq!(client.gets(Role::Proposer), ["10.0.0.2:6000", "10.0.0.9:6000"]);
 }
 

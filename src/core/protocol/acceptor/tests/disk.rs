@@ -207,13 +207,13 @@ fn endless_campaigns_on_a_full_disk_leave_space_for_promises_after_a_restart() {
     for rounds in [1..600, 600..700, 700..800] {
         durable.turn();
         for round in rounds {
+            durable.bench.now += 1_000 * crate::limits::MS; // No peer answers a start, so it waits for a while.
             durable.bench.prepare(ballot(round, P1), 0);
             durable.turn();
         }
         assert!(durable.journal.room() == 0 && durable.bench.role.promised() > promised);
         promised = durable.bench.role.promised();
         durable = durable.restarted();
-        durable.bench.now += 5_000 * crate::limits::MS; // No peer answers its start.
     }
 }
 
