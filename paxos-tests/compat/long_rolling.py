@@ -9,10 +9,13 @@ import json
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 import time
 import unittest
+from urllib.error import HTTPError
+from urllib.request import Request, urlopen
 
 from harness import CURRENT, DURABLE, LEVEL, PREVIOUS, SCALE, TIMEOUT, Cluster, status, wait_for
 from service import EVENT_KINDS, LANGUAGES, EventService, PollService, Service, TypedService, await_early_save
@@ -147,6 +150,42 @@ class Rolling(unittest.TestCase):
         self.assertEqual(status(cluster)["level"], LEVEL)
         print(f"{sum(len(load.sent) for load in loads):,} values")
         return order
+
+    def test_the_raise_after_an_upgrade_keeps_a_browser_connected_and_is_final(self):
+        with Cluster() as cluster, socket.socket() as probe:
+            probe.bind(("127.0.0.1", 0))
+            address = "{}:{}".format(*probe.getsockname())
+            probe.close()
+            cluster.init(PREVIOUS, 3)
+            for number in 1, 2, 3:
+                cluster.start(PREVIOUS, "node", number)
+            cluster.submit(PREVIOUS, 10, b"first\n")
+            load = Load(cluster, CURRENT, 12)
+            for number in 1, 2, 3:
+                cluster.stop(f"node{number}")
+                cluster.start(CURRENT, "node", number, *(["--http", address] if number == 3 else []))
+                await_server(cluster, "node", number)
+            wait_for("the date of the raise", lambda: status(cluster)["rises_at"])
+
+            def values(query, **headers):
+                return urlopen(Request(f"http://{address}/v1/values?{query}", headers=headers), timeout=TIMEOUT)
+
+            first = json.load(values("limit=1", **{"Paxos-Checksum": "none"}))
+            with self.assertRaisesRegex(HTTPError, "410"):
+                values(f"after={first['position']}", **{"Paxos-Checksum": "0" * 16})
+            with values("", Accept="text/event-stream") as browser:
+                advance(load)
+                cluster.run(CURRENT, "paxos upgrade paxos.conf")
+                advance(load)
+                load.finish()
+                order = cluster.order(CURRENT).splitlines()
+                lines = (line.removeprefix(b"data:") for line in browser if line.startswith(b"data:"))
+                seen = [json.loads(line) for line in itertools.islice(lines, len(order))]
+            self.assertEqual([event["value"].encode() for event in seen], order)
+            self.assertEqual([event["position"].count(".") for event in (seen[0], seen[-1])], [2, 3])
+            cluster.stop("node2")
+            self.assertNotEqual(cluster.start(PREVIOUS, "node", 2).wait(TIMEOUT), 0)
+            cluster.says("node2", b"format 14")
 
     def test_nodes_with_replicas_and_a_key(self):
         with Cluster() as cluster:

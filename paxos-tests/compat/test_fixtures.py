@@ -349,7 +349,7 @@ class Nodes(unittest.TestCase):
         self.assertEqual(rest, [b"0", b"replaces", b"any"])
         cluster.start(CURRENT, "node", 1)
         self.assertTrue(cluster.order(CURRENT).startswith(cluster.read("order")))
-        self.assertEqual(cluster.read("data-1/stamp").split(), [identity, b"1", b"replaces", b"any"])
+        self.assertEqual(cluster.read("data-1/stamp").split()[:4], [identity, b"1", b"replaces", b"any"])
 
     @with_fixture("contradicted", "0.7.0")
     def test_a_log_that_is_marked_as_contradicted_is_set_aside(self, cluster):

@@ -26,7 +26,7 @@ timeout "$time_limit" "$BASH" -c "$(sed -n 's#^\$ scripts/wire.sh#scripts/wire.s
     fail "wire.sh cannot read the trace"
 grep -q 'decided .* chosen by .*: "1" "2" "3" ' explained || fail "the trace does not show the first values decided"
 
-without_position() { sed -E 's/[0-9a-f]{8}\.[0-9]+\.[0-9]+/POSITION/'; }
+without_position() { sed -E 's/[0-9a-f]{8}\.[0-9]+\.[0-9]+\.[0-9a-f]{16}/POSITION/'; }
 grep -A 1 '^\$ curl ' "$root/README.md" >exchange
 launch watch scripts/demo.sh --watch
 await curl -sf -o /dev/null localhost:7080/v1/ready

@@ -8,7 +8,6 @@ from pathlib import Path
 
 from gateways import LONG, Cluster, is_ready, remote, request, until
 
-ASKS = {"Paxos-Checksum": "none"}
 MANY = {"Content-Type": "application/x-ndjson"}
 
 
@@ -19,8 +18,8 @@ def post(port, *values):
         )
 
 
-def resume(port, line, checksum):
-    return request(port, f"/v1/values?after={line['position']}&limit=1", headers={"Paxos-Checksum": checksum})
+def resume(port, position):
+    return request(port, f"/v1/values?after={position}&limit=1")
 
 
 def traffic():
@@ -91,7 +90,7 @@ class LongLog(unittest.TestCase):
                 self.assertEqual(answer.refusal(), (409, "unverifiable"))
 
 
-class Checksums(unittest.TestCase):
+class Digests(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(1)
         self.addCleanup(self.cluster.close)
@@ -109,23 +108,21 @@ class Checksums(unittest.TestCase):
         self.restart(lambda data, copy: (shutil.rmtree(data), copy.rename(data)))
         post(self.near, *(f"new {number}" for number in range(12)))
 
-    def test_only_a_reader_that_asks_gets_checksums_and_may_post_its_lines_again(self):
+    def test_a_position_resumes_only_with_its_own_digest_or_with_none(self):
         request(self.near, "/v1/values", b'{"value":"a"}\n{"value":"b"}', MANY)
-        plain, checked = (request(self.far, "/v1/values?limit=3", headers=headers) for headers in ({}, ASKS))
-        lines, instances = checked.lines(), [None] + [line["instance"] for line in plain.lines()]
-        checksums = [line.pop("checksum", None) for line in lines]
-        self.assertEqual(lines, plain.lines())
-        for number, checksum in enumerate(checksums):
-            self.assertEqual(checksum is not None, instances[number] != instances[number + 1])
-        self.assertEqual(resume(self.near, lines[0], checksums[0]).lines()[0]["value"], "a")
-        self.assertEqual(resume(self.near, lines[0], "0" * 16).refusal(), (410, "other-order"))
-        self.assertEqual(resume(self.near, lines[0], "17").refusal(), (400, "malformed"))
-        self.assertEqual(request(self.near, "/v1/values", checked.body, MANY).status, 200)
+        lines = request(self.far, "/v1/values?limit=3").lines()
+        for port in self.near, self.far:
+            for line, following in zip(lines, "ab"):
+                place, digest = line["position"].rsplit(".", 1)
+                for position in line["position"], place:
+                    self.assertEqual(resume(port, position).lines()[0]["value"], following)
+                self.assertEqual(resume(port, f"{place}.{'1' * 16}").refusal(), (410, "other-order"))
+                self.assertEqual(resume(port, f"{place}.{digest[:-1]}").refusal(), (400, "malformed"))
 
     def test_after_a_revert_only_readers_of_lost_values_are_refused(self):
         self.restart(shutil.copytree)
         post(self.near, "lost 1", "lost 2")
-        kept, _, lost = request(self.near, "/v1/values?limit=3", headers=ASKS).lines()
+        kept, _, lost = request(self.near, "/v1/values?limit=3").lines()
         readers = [
             remote.Remote(f"http://127.0.0.1:{port}", timeout=LONG).values() for port in (self.near, self.far)
         ]
@@ -136,9 +133,10 @@ class Checksums(unittest.TestCase):
             with self.assertRaises(remote.Refused) as caught:
                 next(reader)
             self.assertEqual(caught.exception.code, "other-order")
-        self.assertEqual(resume(self.near, kept, kept["checksum"]).lines()[0]["value"], "new 0")
-        self.assertEqual(resume(self.near, lost, lost["checksum"]).refusal(), (410, "other-order"))
-        self.assertEqual(resume(self.near, lost, "none").status, 200)
+        self.assertEqual(resume(self.near, kept["position"]).lines()[0]["value"], "new 0")
+        self.assertEqual(resume(self.near, lost["position"]).refusal(), (410, "other-order"))
+        browser = {"Accept": "text/event-stream", "Last-Event-ID": lost["position"]}
+        self.assertEqual(request(self.near, "/v1/values?limit=1", headers=browser).status, 410)
 
     def test_a_gateway_that_has_missed_a_revert_does_not_take_lost_values_for_the_present(self):
         self.restart(shutil.copytree)
