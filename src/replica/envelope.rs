@@ -13,15 +13,13 @@
 
 use super::replies::{RequestId, Scope};
 use crate::protocol::Nanos;
+use crate::protocol::safety::only_copy::{ENVELOPE_FLAGS_AT, ENVELOPE_MAGIC as MAGIC, IS_TICK, IS_VALIDATED};
 use alloc::vec::Vec;
 use twox_hash::XxHash3_64;
 use wire::ServiceName;
 
-/// No text begins like this, and no line of `paxos client` contains it.
-const MAGIC: &[u8; 7] = b"\xffpaxos\n";
 const HAS_TIME: u8 = 1;
 const HAS_ID: u8 = 2;
-const IS_TICK: u8 = 4;
 const HAS_CONTEXT: u8 = 8;
 const REBASES: u8 = 16;
 const UPGRADES: u8 = 32;
@@ -30,7 +28,6 @@ const UPGRADES: u8 = 32;
 const BEGINS: u8 = REBASES | UPGRADES;
 const HAS_SCOPE: u8 = REBASES | UPGRADES;
 const DECLARES: u8 = 64;
-const IS_VALIDATED: u8 = 128;
 const TAKES_NAME: u8 = DECLARES | IS_VALIDATED;
 /// The same flags without a tick.
 const IS_JUDGED: u8 = TAKES_NAME;
@@ -138,7 +135,7 @@ impl<'a> Envelope<'a> {
     /// The bytes behind a tick that has nothing else, not even a time.
     #[inline]
     pub fn text_of_tick(session: u64, sequence: u64, value: &'a [u8]) -> Option<&'a [u8]> {
-        let is_bare_tick = value.get(MAGIC.len() + 16) == Some(&IS_TICK);
+        let is_bare_tick = value.get(ENVELOPE_FLAGS_AT) == Some(&IS_TICK);
         is_bare_tick.then(|| Envelope::open(session, sequence, value))?.map(|tick| tick.command)
     }
 

@@ -121,7 +121,7 @@ impl World {
             Sentence::Pipeline(instances) => self.conditions.sizes.pipeline = *instances,
             Sentence::Checkpoints(instances) => self.conditions.sizes.interval = *instances,
             Sentence::Keep(bytes) => self.conditions.sizes.keep = *bytes,
-            Sentence::KeepOnlyCopy(bytes) => self.conditions.sizes.keep_only_copy = *bytes,
+            Sentence::KeepOnlyCopy(keeps) => self.conditions.sizes.keeps_only_copy = *keeps,
             Sentence::Cache(bytes) => self.conditions.sizes.cache = *bytes,
             Sentence::Suspicion(time) => self.conditions.suspect = *time,
             Sentence::Weather(turn) => self.turns(*turn),

@@ -45,7 +45,7 @@
 //! timers late by 3ms            suspicion after 400ms        (5 s if nothing is said)
 //! heartbeats every 100ms                                     (2/5 of the suspicion time if nothing is said)
 //! checkpoints every 64 instances                             acceptors keep 20 KiB  (for those who start from now on)
-//! acceptors keep 200 KiB without replicas                    (while none has saved, and their disks are not full)
+//! acceptors keep the only copy  acceptors have a keep line   (from their next start on; the latter is the default)
 //! leaders propose 16 instances ahead                         (at most; 2,048 if nothing is said)
 //! acceptors hold 20 KiB                                      (in memory, and read the rest from their disks)
 //! clocks are set back                                        (each acceptor or client that starts begins earlier than all before it)
@@ -561,7 +561,7 @@ pub enum Sentence {
     /// Acceptors keep this many bytes of what is decided.
     Keep(u64),
     /// They keep this many while no replica has saved.
-    KeepOnlyCopy(u64),
+    KeepOnlyCopy(bool),
     /// Acceptors with disks hold this many bytes in memory.
     Cache(usize),
     Weather(Turn),

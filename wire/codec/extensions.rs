@@ -80,6 +80,15 @@ record! {
     }
 }
 
+record! {
+    /// In a report of saved positions: where the values begin that no saved state holds. An acceptor repeats it
+    /// in its status while that keeps the log of a service from being trimmed.
+    pub struct OnlyCopy: 8 bytes {
+        /// The first instance with such a value; the highest number if there is none.
+        pub first: U64,
+    }
+}
+
 /// Declares each extension once, with its tag.
 macro_rules! extensions {
     ($($field:ident: $type:ident = $tag:literal,)+) => {
@@ -131,6 +140,7 @@ extensions! {
     failures: FailureReport = 3,
     whole_digest: WholeDigest = 4,
     log_level: LogLevel = 5,
+    only_copy: OnlyCopy = 6,
 }
 
 const MALFORMED: Refusal = Refusal::Field("a malformed extension");
@@ -203,7 +213,7 @@ pub(crate) fn extended<'a, T: View>(
 
 impl fmt::Display for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extensions { path_rate, failed_task, failures, whole_digest, log_level } = self;
+        let Extensions { path_rate, failed_task, failures, whole_digest, log_level, only_copy } = self;
         if let Some(rate) = path_rate.filter(|rate| rate.bytes_per_second > 0) {
             write!(f, " path {} B/s", rate.bytes_per_second)?;
         }
@@ -223,6 +233,9 @@ impl fmt::Display for Extensions {
                 if *is_trial == 1 { "trial" } else { "whole" },
                 digest.get()
             )?;
+        }
+        if let Some(OnlyCopy { first }) = only_copy.filter(|only| only.first < u64::MAX) {
+            write!(f, " only copy from i{first}")?;
         }
         log_level.map_or(Ok(()), |LogLevel { level }| write!(f, " level {level}"))
     }

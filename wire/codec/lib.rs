@@ -60,7 +60,8 @@ pub use control::{CONTROL, Control, is_control, piece_marker};
 #[doc(hidden)]
 pub use extensions::split_extension;
 pub use extensions::{
-    Extensible, ExtensionHeader, Extensions, FailedTask, FailureReport, LogLevel, PathRate, WholeDigest,
+    Extensible, ExtensionHeader, Extensions, FailedTask, FailureReport, LogLevel, OnlyCopy, PathRate,
+    WholeDigest,
 };
 pub use header::{
     HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,

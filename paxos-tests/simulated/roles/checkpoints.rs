@@ -129,28 +129,40 @@ fn a_learner_that_lags_holds_trimming_back_but_not_for_ever() {
 /// New proposers cannot help the learner, so it gets its values from the acceptors' disks or not at all.
 #[test]
 fn without_replicas_a_learner_may_be_away_for_longer_than_keep_lasts() {
-    let is_lost_with = |kib: u64| {
+    let is_lost_with = |rule: &str| {
         let world = run(&format!(
             "suspicion after 400ms; checkpoints every 8 instances; acceptors keep 20 KiB; \
-             acceptors keep {kib} KiB without replicas; 3 durable acceptors; 2 proposers; 2 learners; \
+             acceptors {rule}; 3 durable acceptors; 2 proposers; 2 learners; \
              client 1 submits 4000 values of 70 bytes at 500/s; wait 4s; pause learner 2 for 3000ms; \
              wait 2980ms; restart proposer 1; restart proposer 2; \
              expect all delivered within 20s"
         ));
         world.ended().iter().any(|ended| matches!(ended.stop, Stop::Trimmed { .. }))
     };
-    assert_eq!([100, 20_000].map(is_lost_with), [true, false]);
+    assert_eq!(["have a keep line", "keep the only copy"].map(is_lost_with), [true, false]);
 }
 
-/// A first replica may have to replay all that the acceptors kept without one. The second client submits three
-/// times what they keep for a process that lags.
+const ONLY_COPY: &str = "suspicion after 400ms; checkpoints every 16 instances; acceptors keep 50 KiB; \
+                         acceptors keep the only copy; segments of 16 KiB; 3 durable acceptors; 1 proposer; 1 learner; \
+                         client 1 submits 9 values; expect all delivered within 5s; pass 2s;";
+/// Three times what acceptors keep for a process that lags.
+const FLOOD: &str = "client 2 submits 500 values of 1200 bytes at 1000/s;";
+
 #[test]
-fn clients_wait_for_a_replica_only_beyond_what_is_kept_without_replicas() {
-    run("suspicion after 400ms; checkpoints every 16 instances; acceptors keep 50 KiB; \
-         acceptors keep 3000 KiB without replicas; 3 durable acceptors; 1 proposer; 1 learner; \
-         client 1 submits 9 values; expect all delivered within 5s; pass 2s; learner 1 saves; pass 1s; \
-         crash learner 1; client 2 submits 500 values of 1200 bytes at 1000/s; expect clients done within 5s; \
-         client 3 submits 3000 values of 1200 bytes at 2000/s; expect clients wait within 5s");
+fn without_a_keep_line_clients_do_not_wait_for_a_stopped_replica() {
+    run(&format!(
+        "{ONLY_COPY} learner 1 saves; pass 1s; crash learner 1; {FLOOD} expect clients done within 5s"
+    ));
+}
+
+#[test]
+fn a_full_disk_makes_clients_wait_until_a_keep_line_releases_the_only_copy() {
+    run(&format!(
+        "{ONLY_COPY} {FLOOD} expect clients done within 5s; disk of acceptors is full; \
+         client 3 submits 100 values of 1200 bytes; pass 3s; begin counting; pass 3s; expect status finds disk-full; \
+         acceptors have a keep line; restart acceptor 1; restart acceptor 2; restart acceptor 3; \
+         disk of acceptors is full; expect clients done within 20s"
+    ));
 }
 
 /// The leader that should send the pieces is dead, so the next one must ask the acceptors.

@@ -249,8 +249,10 @@ impl ClusterView {
             let lag = self.lag(packet.sender.role, log, status);
             let extensions = packet.extensions();
             let path_rate = extensions.path_rate.map_or(0, |rate| rate.bytes_per_second.get());
+            let stray_value = extensions.only_copy.map(|only| only.first.get());
             let failed_task = extensions.failed_task.and_then(wire::status::LearnerTask::of);
-            let report = StatusReport { at: now, status: *status, path_rate, failed_task, log, lag, key };
+            let report =
+                StatusReport { at: now, status: *status, path_rate, failed_task, stray_value, log, lag, key };
             self.report(from, packet.sender, report);
         }
     }

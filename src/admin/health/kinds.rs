@@ -116,6 +116,10 @@ const WARNINGS: &[(&str, &str)] = &[
         "filling",
         "An acceptor's disk or memory will be full within a week, or its disk has less than 64 MiB free.",
     ),
+    (
+        "stray-value",
+        "A value that no service takes [keeps the log](../operate/operations.md#how-much-to-keep) from being trimmed.",
+    ),
     ("joining", "A new or replacing node does not vote yet."),
     ("keys-differ", "Processes have different keys, as during a replacement."),
     ("moved", "The order goes on in [another cluster](../operate/nodes.md#migrate-to-other-settings)."),

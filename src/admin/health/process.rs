@@ -33,6 +33,8 @@ pub struct StatusReport {
     pub path_rate: u64,
     /// The work at which a learner has failed.
     pub failed_task: Option<wire::status::LearnerTask>,
+    /// The instance of a value that keeps an acceptor from trimming the log of a service.
+    pub stray_value: Option<u64>,
     /// The log that the sender belongs to; 0 while it knows none.
     pub log: u32,
     /// Decided instances that the sender lacked, as far as it or an earlier report of another

@@ -65,6 +65,8 @@ pub struct Archive<S> {
     end: u64,
     /// Plans take this many bytes of the log before their point, if the archive has them.
     pub keep: u64,
+    /// They take all of it while it is the only copy of a value, as acceptors without a `keep` line do.
+    pub keeps_only_copy: bool,
     /// The files that are listed and cannot be used. One without a flaw could not be found.
     set_aside: Vec<(ArchiveFile, Option<Flaw>)>,
     /// The files that have left or joined the catalog, other than by the archiver's own doing.
@@ -133,6 +135,7 @@ impl<S: ArchiveSource> Archive<S> {
             log_id: 0,
             end: 0,
             keep: 0,
+            keeps_only_copy: false,
             set_aside: Vec::new(),
             changes: Vec::new(),
             outlines: BTreeMap::new(),

@@ -5,7 +5,6 @@ use super::{complain, load, print};
 use crate::finding::Severity;
 use paxos_core::text::bytes;
 use paxos_engine::conf::Conf;
-use paxos_engine::disk::acceptor_start::keep_only_copy;
 use paxos_engine::disk::files;
 use paxos_engine::heap;
 use paxos_engine::net::interface;
@@ -15,10 +14,13 @@ use std::path::Path;
 use std::process::ExitCode;
 use wire::{Keys, Role};
 
+const KEEP_REMARK: &str =
+    "# Without a `keep` line, a durable log also keeps every value that no saved state holds.\n";
+
 /// Prints the configuration, then checks what it names on this host. Changes nothing.
 pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     let conf = load(path)?;
-    print(format!("{conf}{}", keep_remark(&conf).unwrap_or_default()).as_bytes())?;
+    print(format!("{conf}{}", if conf.has_line("keep") { "" } else { KEEP_REMARK }).as_bytes())?;
     let place = conf.path.display();
     let mut problems = problems(&conf);
     for (severity, what) in shortages(&conf) {
@@ -41,15 +43,6 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     let sentence =
         format!("{}\n{place}: the file is well-formed, but does not fit this host", problems.join("\n"));
     Err(CommandError { status: ExitStatus::Failed, sentence })
-}
-
-/// A comment with the bound that takes the place of `keep` on this host, if there is one.
-fn keep_remark(conf: &Conf) -> Option<String> {
-    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of_node(*id)).collect();
-    let directory = all.iter().find(|directory| directory.exists()).or(all.first())?;
-    let bound = bytes(keep_only_copy(conf, directory)?);
-    // A path may have line breaks, and the output must stay a configuration.
-    Some(format!("# Until a replica has saved, an acceptor with its log in {directory:?} keeps {bound}.\n"))
 }
 
 fn problems(conf: &Conf) -> Vec<String> {

@@ -300,6 +300,7 @@ impl World {
                 silence: 10_000 * MS + 2 * backup.suspect,
             },
             keep,
+            keeps_only_copy: self.conditions.sizes.keeps_only_copy,
             step_bytes: chance.pick(&[32 << 10, 256 << 10]),
             backup,
         });

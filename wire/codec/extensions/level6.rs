@@ -3,7 +3,7 @@
 //! Release 0.10 finds them in fields that otherwise mean something else. Old traces have them there
 //! too, so [`unfold`] outlasts the level.
 
-use super::{Extensible, Extensions, FailedTask, FailureReport, PathRate, WholeDigest};
+use super::{Extensible, Extensions, FailedTask, FailureReport, OnlyCopy, PathRate, WholeDigest};
 use crate::{
     Body, ComparisonReport, Join, Packet, PositionField, ProcessStatus, Role, ServiceReport, StateDigest,
     level,
@@ -75,6 +75,11 @@ pub(super) fn unfold(packet: &Packet<'_>) -> Extensions {
                 is_waiting: flag(after, IS_WAITING),
                 awaited: (after.index.get() as u16).into(),
             });
+        }
+        // Any save releases the log.
+        (Body::Retention(report, _), _) => {
+            let first = if report.replicas == 0 { 0 } else { u64::MAX };
+            extensions.only_copy = Some(OnlyCopy { first: first.into() });
         }
         (Body::ComparisonReport(report, _), _) => {
             let StateDigest { after, digest } = report.outcomes.third;

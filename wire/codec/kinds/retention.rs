@@ -36,6 +36,8 @@ body! {
     }
 }
 
+impl crate::Extensible for Retention {}
+
 impl Retention {
     pub(crate) fn parse(bytes: &[u8]) -> Result<(&Retention, &[u8]), Refusal> {
         let (body, extensions) = extended::<Retention>(bytes, "retention")?;

@@ -355,6 +355,15 @@ impl ClusterJudge<'_> {
             };
             self.findings.warning("filling", message, advice);
         }
+        let holders = self.cluster.live(Role::Acceptor, self.now);
+        if let Some(instance) = holders.filter_map(|process| process.last.stray_value).min() {
+            self.findings.warning(
+                "stray-value",
+                format!("the log is not trimmed, because no service takes a value in instance {instance} as a command"),
+                "the log is its only copy, and grows until the disks are full. If nobody needs the old values, write a \
+                 `keep` line, and restart one node at a time",
+            );
+        }
     }
 
     pub(super) fn disks(&mut self) {

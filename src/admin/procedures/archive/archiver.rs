@@ -43,6 +43,8 @@ pub struct ArchiverOptions {
     pub intervals: Intervals,
     /// The nodes keep this many bytes of the log, and so must a restore.
     pub keep: u64,
+    /// See [`Archive::keeps_only_copy`].
+    pub keeps_only_copy: bool,
     /// Each job reads about this many bytes of the files in one turn.
     pub step_bytes: u64,
 }

@@ -9,6 +9,7 @@ use crate::procedures::backup::contents::StoredService;
 use crate::procedures::backup::file::StateReader;
 use crate::procedures::restore::verify;
 use crate::protocol::safety::lineage::Place;
+use crate::protocol::safety::sessions::Sessions;
 use crate::protocol::safety::value_list::Position;
 use crate::pure_std::io;
 use alloc::vec::Vec;
@@ -50,6 +51,8 @@ struct Cut {
     stop: Position,
     last: Option<Moment>,
     services: Vec<ServiceName>,
+    /// The nodes kept this many bytes of the log there.
+    keep: u64,
     /// The search has read the log from this instance on.
     read_from: u64,
     /// Those that it has met before the point.
@@ -114,12 +117,17 @@ impl<S: ArchiveSource> Archive<S> {
         }
     }
 
+    /// The bytes that the nodes keep of a log in this state.
+    pub(super) fn keep_with(&self, log: &Sessions) -> u64 {
+        if self.keeps_only_copy && log.only_copy_from() < log.saved.newest() { u64::MAX } else { self.keep }
+    }
+
     fn try_plan(&mut self, departure: Departure, point: Point) -> Result<Plan, ArchiveError> {
         let end = self.locate(point)?;
         let start = if let Departure::At(start) = departure { Some(self.locate(start)?) } else { None };
         let first = start.as_ref().unwrap_or(&end);
         let (until, wants_oldest) = (first.stop.instance, departure == Departure::Oldest);
-        let demand = Demand { until, services: &first.services, keep: self.keep, wants_oldest };
+        let demand = Demand { until, services: &first.services, keep: first.keep, wants_oldest };
         let selection = self.select(demand).ok_or_else(|| self.outside(point))?;
         let base = self.base(selection.base.file).ok_or_else(|| self.outside(point))?;
         if first.stop > end.stop || self.catalog.reach(base.file.first) < end.stop.instance {
@@ -217,6 +225,7 @@ impl<S: ArchiveSource> Archive<S> {
             stop,
             last,
             services: walk.sessions().saved.services().collect(),
+            keep: self.keep_with(walk.sessions()),
             read_from: base.file.first,
             switches,
         })

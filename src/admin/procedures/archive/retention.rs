@@ -37,21 +37,21 @@ struct Surplus {
 impl<S: ArchiveSource> Archive<S> {
     /// Short segments stay for `grace` milliseconds beside the long one that contains them, because
     /// a copy in progress may have listed only the short ones. While the `services` at the end of
-    /// the archive are unknown, nothing else expires.
+    /// the archive and the bytes that the nodes keep there are unknown, nothing else expires.
     pub(super) fn expiry(
         &mut self,
         retention: Retention,
         (now, grace): (Timestamp, u64),
-        services: Option<&[ServiceName]>,
+        services: Option<(&[ServiceName], u64)>,
     ) -> Expiry {
         let mut expiry = self.merged(now, if self.bytes() > retention.bytes { 0 } else { grace });
-        let Some(services) = services else { return expiry };
+        let Some((services, kept)) = services else { return expiry };
         let fulls = self.catalog.fulls();
         let aged = fulls.iter().take_while(|full| now.since(full.time) >= retention.age).count();
-        let by_age = fulls[..aged].last().map(|full| (*full, self.keep, DeletionCause::Age));
+        let by_age = fulls[..aged].last().map(|full| (*full, kept, DeletionCause::Age));
         // Old points give way first. The kept log of the present gives way only if that is not enough.
         let younger = &fulls[aged.saturating_sub(1)..];
-        let by_size = [self.keep, 0]
+        let by_size = [kept, 0]
             .into_iter()
             .flat_map(|keep| younger.iter().map(move |full| (*full, keep, DeletionCause::Size)));
         let mut choice: Option<(Surplus, u64, DeletionCause)> = None;
@@ -65,7 +65,7 @@ impl<S: ArchiveSource> Archive<S> {
         }
         if let Some((surplus, keep, cause)) = choice.filter(|(surplus, ..)| !surplus.files.is_empty()) {
             let end = self.catalog.reach(surplus.first);
-            let is_short = keep < self.keep && self.measure(surplus.first..end, self.keep) < self.keep;
+            let is_short = keep < kept && self.measure(surplus.first..end, kept) < kept;
             expiry.log_from = is_short.then_some(surplus.first);
             expiry.add(&self.catalog, surplus, cause);
         }

@@ -224,7 +224,7 @@ fn expiring(
     services: &[&str],
 ) -> [Vec<u64>; 2] {
     let services = Vec::from_iter(services.iter().map(|name| name.parse().unwrap()));
-    let expiry = archive.expiry(retention, (Timestamp(now * STEP), STEP), Some(&services));
+    let expiry = archive.expiry(retention, (Timestamp(now * STEP), STEP), Some((&services, archive.keep)));
     [expiry.files.iter().map(|(file, _)| *file).collect(), expiry.successors].map(
         |files: Vec<ArchiveFile>| {
             files.iter().filter(|file| file.kind == FileKind::Full).map(|file| file.first).collect()

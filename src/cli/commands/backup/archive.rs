@@ -53,7 +53,7 @@ impl PointArgs {
         explain_time(self.point());
         let mut archive = open(path, spool)?;
         if path.is_dir() {
-            archive.keep = keep_of(&mut archive);
+            adopt_keep(&mut archive);
         }
         let plan = archive.plan(Departure::Newest, self.point()).map_err(archive_error(path))?;
         for flaw in
@@ -105,11 +105,12 @@ pub fn explain_time(point: Point) {
     }
 }
 
-/// The `keep` of the archived cluster.
-fn keep_of(archive: &mut Archive<ArchiveFiles>) -> u64 {
+/// Lets plans take as much of the log as the archived cluster kept.
+fn adopt_keep(archive: &mut Archive<ArchiveFiles>) {
     // Without its settings, all of the log is the safe choice.
     let conf = archive.origin().and_then(|origin| Conf::parse(&origin.settings, "the archive").ok());
-    conf.map_or(u64::MAX, |conf| conf.keep)
+    (archive.keep, archive.keeps_only_copy) =
+        conf.map_or((u64::MAX, true), |conf| (conf.keep, !conf.has_line("keep")));
 }
 
 /// Opens an archive, or a backup as [`BackupFile::open`] does.
@@ -141,7 +142,7 @@ pub fn verify(path: &Path) -> Result<(), CommandError> {
     let mut archive = open(path, path)?;
     archive.verify();
     archive.check_access().map_err(archive_error(path))?;
-    archive.keep = keep_of(&mut archive);
+    adopt_keep(&mut archive);
     let plan = archive.plan(Departure::Newest, Point::End).ok();
     // The archive of `--log-only` has no states, and its services bring their own.
     let is_outdated = plan.as_ref().is_some_and(|plan| {

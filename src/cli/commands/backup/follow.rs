@@ -99,6 +99,7 @@ pub fn run(args: &FollowArgs, conf: Conf, path: &Path, log_only: bool) -> Result
         retention,
         intervals: Intervals { full, ..Intervals::default() },
         keep: conf.keep,
+        keeps_only_copy: !conf.has_line("keep"),
         step_bytes: STEP_BYTES,
     };
     let mut host = ArchiverHost {
@@ -254,6 +255,7 @@ impl ArchiverHost<'_> {
         self.conf = Conf::load(&self.conf.path).unwrap_or_else(|_| self.conf.clone());
         self.archiver.options.backup = options(&self.conf, self.archiver.options.backup.log_only);
         self.archiver.options.keep = self.conf.keep;
+        self.archiver.options.keeps_only_copy = !self.conf.has_line("keep");
     }
 
     /// Returns whether the pass goes on.

@@ -28,7 +28,7 @@ impl Acceptor {
             Body::ReadRequest(body) => self.on_read_request(from, packet, body, out),
             Body::ClockReading(body) if role == Role::Learner => on_clock_reading(now, from, body, out),
             Body::ExpiredLife(body) => self.on_expired_life(now, body, out),
-            Body::Retention(body, _) => self.state.hears_retention(body, out),
+            Body::Retention(body, _) => self.state.hears_retention(body, packet.extensions().only_copy, out),
             Body::Upgrade(body) if packet.has(flags::ASK) => self.on_upgrade(now, from, body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
             Body::Hello(body, _) if packet.has(flags::ASK) => self.on_hello(from, role, body, out),

@@ -50,19 +50,19 @@ impl Proposer {
     pub(super) fn tell_retention(&self, group: Role, out: &mut Outbox) {
         // The rest of a recovered or restored log lowers the positions, so its middle must not be trusted.
         let is_behind = !self.leads() && self.proposals.window().known() > self.decided_until();
-        if let Some(retention) =
+        if let Some((retention, extensions)) =
             self.proposals.retention(None).filter(|_| !is_behind || group != Role::Acceptor)
         {
-            out.send(To::Group(group), &retention, &[]);
+            out.send_report(To::Group(group), retention, &extensions, retention.level);
         }
     }
 
     /// Full acceptors cannot decide the entry that would let them trim, so they hear of it beforehand.
     pub(super) fn relieve_full_acceptors(&self, now: Nanos, request: Control, out: &mut Outbox) {
         if self.recent_pressures(now).any(|pressure| pressure.is_full == 1)
-            && let Some(retention) = self.proposals.retention(Some(request))
+            && let Some((retention, extensions)) = self.proposals.retention(Some(request))
         {
-            out.send(To::Group(Role::Acceptor), &retention, &[]);
+            out.send_report(To::Group(Role::Acceptor), retention, &extensions, retention.level);
         }
     }
 

@@ -140,6 +140,14 @@ impl BatchMemory {
         }
     }
 
+    /// Takes a free block of the other memory if this one has none, so that both together need no more.
+    #[inline]
+    pub fn borrow_block(&mut self, other: &mut BatchMemory) {
+        if self.reserved.is_empty() {
+            self.reserved.extend(other.reserved.pop());
+        }
+    }
+
     #[inline]
     pub fn bytes(&self, place: BatchPlace) -> &[u8] {
         if place.length == 0 {

@@ -127,6 +127,10 @@ impl LogState {
             bytes.extend_from_slice(&(list.len() as u16).to_be_bytes());
             bytes.extend_from_slice(&list);
         }
+        if self.sessions.level >= level::HISTORY {
+            let unsaved = &self.sessions.unsaved.0;
+            bytes.extend([unsaved.start, unsaved.end].into_iter().flat_map(u64::to_be_bytes));
+        }
     }
 
     /// Reads a copy. `None` when it is none.
@@ -179,6 +183,10 @@ impl LogState {
             let (list, after) = after.split_at_checked(length.get().into())?;
             state.sessions.members = if list.is_empty() { None } else { Some(MemberList::parse(list)?) };
             rest = after;
+        }
+        if state.sessions.level >= level::HISTORY {
+            let ([start, end], after) = <[U64; 2]>::ref_from_prefix(rest).ok()?;
+            (state.sessions.unsaved.0, rest) = (start.get()..end.get(), after);
         }
         rest.is_empty().then_some(state)
     }

@@ -90,6 +90,7 @@ pub mod matching;
 pub mod membership;
 pub mod memory;
 pub mod migration;
+pub mod only_copy;
 pub mod output;
 pub mod persist;
 pub mod phase1;

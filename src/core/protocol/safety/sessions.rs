@@ -9,6 +9,7 @@ mod controls;
 use alloc::vec::Vec;
 
 use super::lineage::Lineage;
+use super::only_copy::UnsavedValues;
 use super::saved::SavedPositions;
 use super::succession::LogPhase;
 use super::value_list::Position;
@@ -90,6 +91,8 @@ pub struct Sessions {
     /// which this table has read.
     raised_at: [u64; level::HIGHEST as usize + 1],
     pub saved: SavedPositions,
+    /// It is empty below level 7.
+    pub unsaved: UnsavedValues,
     /// Whether the log takes what clients submit.
     pub phase: LogPhase,
     /// The instance whose entries are applied.
@@ -111,6 +114,7 @@ impl Default for Sessions {
             level: level::stored::BASE,
             raised_at: Default::default(),
             saved: SavedPositions::default(),
+            unsaved: UnsavedValues::default(),
             phase: LogPhase::Open,
             instance: 0,
             end: Position::START,
@@ -181,9 +185,13 @@ impl Sessions {
         let (own, instance) = (*self.get(MIGRATION), self.instance);
         let phase = LogPhase::Open;
         let (level, saved) = (self.level, sessions.saved.in_successor());
+        // The nodes delete the former log once they trim this one.
+        let unsaved =
+            UnsavedValues(0..u64::from(level >= level::HISTORY && sessions.only_copy_from() < u64::MAX));
         *self = Sessions {
             level,
             saved,
+            unsaved,
             phase,
             instance,
             end: Position::START,
@@ -296,6 +304,9 @@ impl Sessions {
         if breaks {
             (session.ended, session.partial) = (true, 0);
             return EntryVerdict::Breaks;
+        }
+        if self.level >= level::HISTORY && !migrates {
+            self.unsaved.note(self.instance, entry, before > 0);
         }
         self.partial += after;
         session.partial = after as u32;

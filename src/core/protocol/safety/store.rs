@@ -31,9 +31,12 @@ struct StoredBatch {
     ballot: Ballot,
     place: BatchPlace,
     decided: bool,
+    /// Its place is in [`Store::repairs`].
+    is_repair: bool,
 }
 
-const NOTHING: StoredBatch = StoredBatch { ballot: Ballot::ZERO, place: BatchPlace::EMPTY, decided: false };
+const NOTHING: StoredBatch =
+    StoredBatch { ballot: Ballot::ZERO, place: BatchPlace::EMPTY, decided: false, is_repair: false };
 
 /// Why something was not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,6 +55,9 @@ pub enum StoreRefusal {
 pub struct Store {
     chunks: BTreeMap<u64, Box<[StoredBatch]>>,
     memory: BatchMemory,
+    /// The batches that came as decided ones. They may be far older than the proposals, and a block goes only
+    /// when all of its batches may.
+    repairs: BatchMemory,
     /// Everything below was decided, and is forgotten.
     kept_from: u64,
     /// Everything below was decided, and is not held here: it is forgotten, or only the acceptor's
@@ -71,8 +77,8 @@ impl Default for Store {
 impl Store {
     /// A store that takes `limit` bytes, and at most a block and a chunk more.
     fn bounded(limit: usize, touch: Touch) -> Store {
-        let memory = BatchMemory::new(touch);
-        Store { chunks: BTreeMap::new(), memory, kept_from: 0, held_from: 0, top: 0, limit }
+        let (memory, repairs) = (BatchMemory::new(touch), BatchMemory::new(touch));
+        Store { chunks: BTreeMap::new(), memory, repairs, kept_from: 0, held_from: 0, top: 0, limit }
     }
 
     /// An empty store that uses `touch` to get memory from the system.
@@ -117,13 +123,15 @@ impl Store {
             self.chunks = self.chunks.split_off(&(instance / CHUNK));
         }
         self.memory.trim(instance);
+        self.repairs.trim(instance);
     }
 
     /// Releases the oldest batches while the store takes more than so many bytes, but nothing from
     /// `below` on.
     pub fn shrink(&mut self, bytes: usize, below: u64) {
         while self.allocated() > bytes
-            && let Some(newest) = self.memory.oldest().filter(|newest| *newest < below)
+            && let Some(newest) = self.memory.oldest().into_iter().chain(self.repairs.oldest()).min()
+            && newest < below
         {
             self.release(newest + 1);
         }
@@ -133,10 +141,10 @@ impl Store {
     #[inline]
     pub fn volume(&self) -> u64 {
         let places = self.top.saturating_mul(size_of::<StoredBatch>() as u64);
-        self.memory.appended.saturating_add(places)
+        (self.memory.appended + self.repairs.appended).saturating_add(places)
     }
 
-    /// Bytes of all batches that were ever stored.
+    /// Bytes of all proposals that were ever stored.
     #[inline]
     pub fn appended(&self) -> u64 {
         self.memory.appended
@@ -158,7 +166,7 @@ impl Store {
     #[inline]
     pub fn get(&self, instance: u64) -> Option<Accepted<'_>> {
         let place = self.place(instance)?;
-        let bytes = self.memory.bytes(place.place);
+        let bytes = self.bytes(place);
         Some(Accepted { ballot: place.ballot, decided: place.decided, bytes })
     }
 
@@ -194,7 +202,7 @@ impl Store {
         let before = self.place(instance).copied().unwrap_or(NOTHING);
         let mut stored = before;
         let known = !stored.ballot.is_zero();
-        if known && self.memory.bytes(stored.place) == bytes {
+        if known && self.bytes(&stored) == bytes {
             stored.ballot = stored.ballot.max(ballot);
         } else {
             if known && ballot < stored.ballot && !decided {
@@ -204,8 +212,13 @@ impl Store {
                 return Err(StoreRefusal::Conflict);
             }
             let full = self.is_full();
-            let place = self.memory.append(instance, bytes, !full).ok_or(StoreRefusal::Full)?;
-            stored = StoredBatch { ballot, place, decided: false };
+            let (memory, other) = match decided {
+                true => (&mut self.repairs, &mut self.memory),
+                false => (&mut self.memory, &mut self.repairs),
+            };
+            memory.borrow_block(other);
+            let place = memory.append(instance, bytes, !full).ok_or(StoreRefusal::Full)?;
+            stored = StoredBatch { ballot, place, decided: false, is_repair: decided };
         }
         stored.decided |= decided;
         *self.place_mut(instance) = stored;
@@ -265,6 +278,12 @@ impl Store {
     }
 
     #[inline]
+    fn bytes(&self, stored: &StoredBatch) -> &[u8] {
+        let memory = if stored.is_repair { &self.repairs } else { &self.memory };
+        memory.bytes(stored.place)
+    }
+
+    #[inline]
     fn place(&self, instance: u64) -> Option<&StoredBatch> {
         if instance < self.held_from {
             return None;
@@ -302,7 +321,8 @@ impl Store {
     /// Bytes that it takes.
     #[inline]
     fn allocated(&self) -> usize {
-        self.memory.allocated + self.chunks.len() * CHUNK as usize * size_of::<StoredBatch>()
+        let index = self.chunks.len() * CHUNK as usize * size_of::<StoredBatch>();
+        self.memory.allocated + self.repairs.allocated + index
     }
 }
 
@@ -415,6 +435,19 @@ mod tests {
         put(&mut store, 3000, B1, &text).unwrap();
         store.shrink(0, 2999);
         assert_eq!((store.held_from(), store.top(), store.get(3000).is_some()), (2999, 3001, true));
+    }
+
+    #[test]
+    fn proposals_far_ahead_do_not_keep_the_copied_log_in_memory() {
+        let (mut store, bytes) = (Store::default(), entry(&"x".repeat(1000)));
+        for instance in 0..20_000 {
+            if instance % 100 == 0 {
+                put(&mut store, 1_000_000 + instance / 100, B1, "live").unwrap();
+            }
+            store.put(instance, B1, Batch::parse(&bytes).unwrap(), true).unwrap();
+            store.shrink(2 << 20, instance);
+        }
+        assert!(store.allocated() < 4 << 20 && store.get(1_000_000).is_some());
     }
 
     #[test]

@@ -17,6 +17,8 @@ use wire::ServiceName;
 pub(super) struct Verdict {
     pub until: u64,
     pub services: Vec<ServiceName>,
+    /// The nodes keep this many bytes of the log.
+    pub keep: u64,
     pub selection: Selection,
     pub shortfalls: Vec<Shortfall>,
     /// The instance of the latest complete checkpoint, or 0.
@@ -90,7 +92,8 @@ impl<R: Read> Audit<R> {
             return;
         }
         let services = Vec::from_iter(reading.walk.sessions().saved.services().filter(|_| !log_only));
-        match archive.select(Demand { services: &services, ..demand }) {
+        let keep = archive.keep_with(reading.walk.sessions());
+        match archive.select(Demand { services: &services, keep, ..demand }) {
             None => (self.verdict, self.is_settled) = (None, true),
             Some(selection) if selection.base.file.first < reading.from => {
                 self.reading = Reading::new(archive, &selection);
@@ -98,7 +101,7 @@ impl<R: Read> Audit<R> {
             Some(selection) if reading.adopt(&selection) => {
                 let (shortfalls, checkpoint) =
                     (reading.shortfalls(&selection, &services), reading.checkpoint.max(reading.from));
-                self.verdict = Some(Verdict { until, services, selection, shortfalls, checkpoint });
+                self.verdict = Some(Verdict { until, services, keep, selection, shortfalls, checkpoint });
                 self.is_settled = true;
             }
             Some(_) => {}

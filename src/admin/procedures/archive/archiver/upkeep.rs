@@ -98,7 +98,7 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
 
     /// Goes on reading and deleting. That needs no room on the disk, and may make some.
     pub(super) fn keep_up(&mut self, now: Now, budget: u64) -> io::Result<()> {
-        self.archive.keep = self.options.keep;
+        (self.archive.keep, self.archive.keeps_only_copy) = (self.options.keep, self.options.keeps_only_copy);
         self.reread(now);
         self.take_changes();
         self.audit.advance(&mut self.archive, self.options.backup.log_only, budget);
@@ -184,7 +184,7 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         self.store_limits();
         self.archive.relist()?;
         self.take_changes();
-        let services = self.audit.verdict.as_ref().map(|verdict| &verdict.services[..]);
+        let services = self.audit.verdict.as_ref().map(|verdict| (&verdict.services[..], verdict.keep));
         let (retention, grace) = (self.options.retention, self.options.intervals.long / MS);
         let mut expiry = self.archive.expiry(retention, (now.time(), grace), services);
         let rest = self.upkeep.bytes.saturating_sub(expiry.files.iter().map(|(file, _)| file.bytes).sum());

@@ -2,10 +2,11 @@
 
 use super::AcceptorState;
 use crate::journal::OldBatches;
+use crate::protocol::notice::Notice;
 use crate::protocol::safety::checkpoint::CheckpointPlace;
 use crate::protocol::safety::ranges::first_ranges;
 use crate::protocol::{Nanos, Outbox, To};
-use wire::{Checkpoint, ProcessStatus, RANGES_MAX, Range, Retention, Role};
+use wire::{Checkpoint, OnlyCopy, ProcessStatus, RANGES_MAX, Range, Retention, Role};
 
 impl AcceptorState {
     pub(super) fn complete_more(&mut self) {
@@ -21,9 +22,9 @@ impl AcceptorState {
     }
 
     /// A proposer reports what replicas have saved.
-    pub fn hears_retention(&mut self, body: &Retention, out: &mut Outbox) {
+    pub fn hears_retention(&mut self, body: &Retention, only_copy: Option<OnlyCopy>, out: &mut Outbox) {
         self.level = self.level.max(body.level);
-        if self.checkpoints.hears(body) {
+        if self.checkpoints.hears(body, only_copy.map_or(0, |only| only.first.get())) {
             self.trim_now(out);
         }
     }
@@ -35,6 +36,15 @@ impl AcceptorState {
         if is_full {
             self.trim_now(out);
         }
+        let stray = self.stray_value();
+        if core::mem::replace(&mut self.checkpoints.told_stray, stray) != stray {
+            stray.into_iter().for_each(|instance| out.notice(Notice::StrayValue { instance }));
+        }
+    }
+
+    /// See [`stray_value`](crate::protocol::safety::trimming::CheckpointIndex::stray_value).
+    pub fn stray_value(&self) -> Option<u64> {
+        self.checkpoints.stray_value(self.volume())
     }
 
     /// Tells replicas and proposers how far it wants to trim, if that is due.

@@ -1,7 +1,7 @@
 //! How a leader proposes control entries, and what a proposer may say of saved positions.
 
 use super::Proposals;
-use wire::{Control, Retention, level};
+use wire::{Control, Extensions, OnlyCopy, Retention, level};
 
 impl Proposals {
     /// Whether there is a free instance for a control entry.
@@ -24,7 +24,7 @@ impl Proposals {
 
     /// The saved positions, if the log's level has them. A `request` counts before it is decided,
     /// because a replica reports only what is durable already.
-    pub fn retention(&self, request: Option<Control>) -> Option<Retention> {
+    pub fn retention(&self, request: Option<Control>) -> Option<(Retention, Extensions)> {
         let sessions = self.sessions();
         let service = request.map(Control::service).unwrap_or_default();
         let until = match request {
@@ -37,13 +37,18 @@ impl Proposals {
             _ => 0,
         };
         let newest = sessions.saved.newest_with(service, until);
-        (sessions.level >= level::stored::CONTROLS).then(|| Retention {
+        let mut unsaved = sessions.unsaved.clone();
+        request.into_iter().filter(|_| until > 0).for_each(|request| unsaved.apply(request));
+        let only_copy = Some(OnlyCopy { first: unsaved.first().into() });
+        let retention = Retention {
             as_of: self.applied.into(),
             newest: newest.into(),
             second: sessions.saved.second().into(),
             replicas: (sessions.saved.iter().len() as u16).into(),
             level: sessions.level,
             holds_clients: self.holds_clients.into(),
-        })
+        };
+        (sessions.level >= level::stored::CONTROLS)
+            .then_some((retention, Extensions { only_copy, ..Extensions::default() }))
     }
 }

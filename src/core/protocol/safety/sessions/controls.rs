@@ -32,6 +32,16 @@ impl Sessions {
         if self.level < level { u64::MAX } else { self.raised_at[usize::from(level)] }
     }
 
+    /// The first instance with a value that no saved state holds, or else the highest number. Below level 7, any
+    /// save stands for all values.
+    pub fn only_copy_from(&self) -> u64 {
+        match self.level >= level::HISTORY {
+            true => self.unsaved.first(),
+            false if self.saved.iter().len() == 0 && !self.is_unused() => 0,
+            false => u64::MAX,
+        }
+    }
+
     /// Bytes of all unfinished values.
     pub fn unfinished_bytes(&self) -> usize {
         self.partial
@@ -42,13 +52,20 @@ impl Sessions {
         match control {
             _ if !self.is_changed_by(control) => {}
             Control::Raise { level } => {
+                if level >= level::HISTORY && self.only_copy_from() == 0 {
+                    self.unsaved.0 = 0..self.instance + 1;
+                }
                 self.raised_at[usize::from(self.level) + 1..=level.into()].fill(self.instance);
                 self.level = level;
             }
             Control::Saved { replica, until } | Control::ServiceSaved { replica, until, .. } => {
                 self.saved.record(control.service(), replica, until, self.instance);
+                self.unsaved.apply(control);
             }
-            Control::Release { .. } | Control::ServiceRelease { .. } => self.saved.release(control.service()),
+            Control::Release { .. } | Control::ServiceRelease { .. } => {
+                self.saved.release(control.service());
+                self.unsaved.apply(control);
+            }
             Control::Expire { client, .. } => {
                 let session = &mut self.table[slot(client)];
                 self.partial -= session.partial as usize;
