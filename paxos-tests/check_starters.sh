@@ -194,6 +194,30 @@ for path in "$work/without-cargo" "$work/read-only:$PATH"; do
     expect "no program for ${path%%:*}" ,1,0,cannot "$(outcome "${limited[@]}" CARGO_TARGET_DIR="$work/empty" "${learner[@]}")"
 done
 
+# The test runs use the same program. This one ends at once, so a run fails as soon as it has started an acceptor.
+mkdir "$tree/paxos-tests"
+cp -r "$here"/{lib,run*.sh,generate.sh,paxos.conf} "$tree/paxos-tests"
+touch "$tree/Cargo.toml"
+unset RESULTS CONF PAXOS_TESTS_OUTSIDE SUDO_UID
+results=$tree/paxos-tests/results
+# test_run SCRIPT [VARIABLE=VALUE...]: what the first acceptor has printed, and how often cargo was called.
+test_run() {
+    outcome env "${@:2}" "$tree/paxos-tests/$1" "$tree/scripts" 12 >/dev/null
+    echo "$(<"$results/logs/acceptor1.log"),$(wc -l <"$work/calls")"
+}
+edit tested
+expect "a test run after an edit" tested,1 "$(test_run run.sh)"
+expect "a role after that run" tested,0,0, "$(outcome "${learner[@]}")"
+for run in run run_1acceptor run_2acceptor run_catch_up run_kill_leader; do
+    expect "$run.sh after a role" tested,0 "$(test_run $run.sh)"
+done
+if ((EUID == 0)) && grep -q ' 4294967295$' /proc/self/uid_map; then
+    edit by-user
+    chown -R nobody: "$work"
+    expect "a run under sudo" by-user,1 "$(test_run run.sh SUDO_UID="$(id -u nobody)" SUDO_GID="$(id -g nobody)")"
+    expect "what that run leaves to root" '' "$(find "$tree" ! -user nobody)"
+fi
+
 if ((failed)); then
     echo "check_starters FAILED"
     exit 1

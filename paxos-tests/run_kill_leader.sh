@@ -4,8 +4,8 @@
 # fall between values:
 #   part 1: proposer 1, the lowest id and so the leader, is killed at a quarter of it;
 #   part 2: proposer 1 returns in the middle of it;
-#   part 3: proposer 2 is killed at a quarter of it, so the rest is up to the one that returned. That it went on without
-#           the silence of a suspicion shows that it led again; the silence is reported.
+#   part 3: proposer 2 is killed at a quarter of it, so the rest is up to the one that returned. The silence after each
+#           death is reported. It lasts the suspicion time if the dead proposer was the leader.
 set -euo pipefail
 # shellcheck source-path=SCRIPTDIR source=lib/run.sh
 . "$(dirname "$(readlink -f "$0")")/lib/run.sh"

@@ -30,7 +30,7 @@ enter_private_net() {
 }
 
 skip_for_namespace() {
-    skip "this run needs a network namespace of its own; install iproute2, and run it as root"
+    skip "this run needs a network namespace of its own; install iproute2, and run it with sudo"
 }
 
 # From here on CONF is a copy whose groups no other run uses, because they are made of the id of this process.
