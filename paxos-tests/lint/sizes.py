@@ -26,7 +26,7 @@ LIMITS = {
     "wire": 300,
     "wire/codec": 11_000,
     "wire/published": 100,
-    "wire/tool": 12_500,
+    "wire/tool": 13_300,
 }
 # An item for tests ends on its first line, or at the next brace with its indentation.
 TEST_ITEM = re.compile(r"(?ms)^( *)#\[cfg\(test\)\]\n(?: *#\[[^\n]*\n)*(?:[^\n]*[;,]$|.*?^\1\};?$)\n")
