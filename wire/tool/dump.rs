@@ -14,8 +14,8 @@ mod selection;
 mod unsealed;
 pub(crate) mod walk;
 
-pub(crate) use filter::values;
 pub use filter::{BallotId, Filter, InstanceFilter, SenderId};
+pub(crate) use filter::{names_kind, values};
 pub(crate) use merge::Merge;
 pub use merge::{CaptureInput, DatagramStream, StreamItem};
 pub use output::{FlushFirst, Output};

@@ -28,7 +28,7 @@ impl Case<'_> {
 
     fn filter(&self) -> Filter {
         let (kinds, from) = (vec![self.packet.kind], vec![self.packet.sender.into()]);
-        Filter { kinds, from, ..Filter::default() }
+        Filter { kinds: kinds.into_iter().map(Kind::name).collect(), from, ..Filter::default() }
     }
 
     fn dumped(&self, format: DumpFormat) -> String {

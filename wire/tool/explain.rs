@@ -4,29 +4,34 @@
 //! sightings ─► interpreter: which steps a packet shows ─► events ─► lines: one for all that say the same
 //!                  ├─ log: proposals, votes and decisions      └─► `wire story`, `wire flow` and `wire stat`
 //!                  ├─ values: the text of a batch
-//!                  └─ traces: what did not arrive
+//!                  ├─ traces: what did not arrive
+//!                  └─ roster: what each process did last ─► ending: what is still open, and why
 //! ```
 //!
 //! A line says only what the capture shows. So a decision needs the votes of a majority or a leader's
 //! watermark, and it names a value only if the capture has the proposal of that very ballot.
 
+mod ending;
 mod event;
 mod interpreter;
 mod lines;
 mod log;
 mod recent;
+mod roster;
+mod runs;
 mod step;
 #[cfg(test)]
 pub(crate) mod tests;
 mod traces;
 mod values;
 
+pub(crate) use ending::Conclusion;
 pub(crate) use event::{Event, Occurrence};
 pub(crate) use interpreter::{Interpreter, is_step};
 pub(crate) use lines::Lines;
 pub(crate) use recent::{GENERATION, RecentMap};
-pub(crate) use step::{ElectionVerb, Evidence, Instances, SentPacket, Step};
-pub(crate) use values::Contents;
+pub(crate) use step::{ElectionVerb, Evidence, Instances, SentPacket, Step, VERBS};
+pub(crate) use values::{Contents, ENVELOPE_MAX, quoted, without_envelope};
 
 use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, DumpSummary, Filter, Host, Output};
@@ -72,8 +77,6 @@ pub struct ExplainSummary {
     is_filtered: bool,
     /// The filter names instances, and no line does.
     lacks_instances: bool,
-    /// The first instance that has a proposal or votes but no decision, and how many there are.
-    undecided: Option<(u64, usize)>,
     frames: SkippedFrames,
 }
 
@@ -85,8 +88,9 @@ pub fn explain<W: Write>(
     host: &mut dyn Host,
 ) -> (ExplainSummary, io::Result<()>) {
     let detail = if options.lists_all { Detail::AllValues } else { Detail::Steps };
-    let (mut interpreter, mut events) = (Interpreter::new(&inputs, &options.filter, detail), Vec::new());
-    let mut sightings = Sightings::new(inputs, &options.filter);
+    let (filter, kinds) = (options.filter.without_kinds(), &options.filter.kinds);
+    let (mut interpreter, mut events) = (Interpreter::new(&inputs, &filter, detail), Vec::new());
+    let mut sightings = Sightings::new(inputs, &filter);
     let mut summary = ExplainSummary {
         is_filtered: options.filter != Filter::default(),
         lacks_instances: options.filter.instances.is_some(),
@@ -97,8 +101,15 @@ pub fn explain<W: Write>(
         goes_on = sightings.read(host, |sighting| {
             summary.packets += 1;
             interpreter.see(&sighting, &mut events);
-            events.drain(..).for_each(|event| lines.add(event));
+            let kind = sighting.outline.map(|outline| outline.kind);
+            events.drain(..).filter(|event| event.is_among(kinds, kind)).for_each(|event| lines.add(event));
         }) || output.flush() && sightings.copies.merge.wait(host);
+        if !goes_on {
+            interpreter
+                .ending()
+                .filter(|event| event.is_among(kinds, None))
+                .for_each(|event| lines.add(event));
+        }
         let is_due = !goes_on || options.is_live && lines.settle(Instant::now());
         while let Some(line) = lines.release(if is_due { 0 } else { Lines::HELD_MAX }) {
             summary.lines += 1;
@@ -107,7 +118,7 @@ pub fn explain<W: Write>(
         }
         goes_on &= output.flush_when_full();
     }
-    (summary.undecided, summary.frames) = (interpreter.undecided(), sightings.copies.merge.skipped());
+    summary.frames = sightings.copies.merge.skipped();
     summary.has_unreadable = !sightings.warnings.is_empty();
     (summary, output.finish())
 }
@@ -126,18 +137,14 @@ impl fmt::Display for ExplainSummary {
             return DumpSummary { frames, ..DumpSummary::default() }.fmt(f);
         }
         write!(f, "{lines} line{} for {packets} packet{}", plural(lines), plural(packets))?;
-        match self.undecided {
-            Some((instance, 1)) => write!(f, "; the capture shows no decision for instance {instance}"),
-            Some((first, count)) => {
-                write!(f, "; the capture shows no decision for {count} instances, from {first} on")
+        f.write_str(match self {
+            ExplainSummary { has_unreadable: true, .. } => "",
+            ExplainSummary { lacks_instances: true, .. } => {
+                "; no proposal or vote of that instance passes the filters"
             }
-            None if self.has_unreadable => Ok(()),
-            None if self.lacks_instances => {
-                f.write_str("; no proposal or vote of that instance passes the filters")
-            }
-            None if lines > 0 => Ok(()),
-            None if self.is_filtered => f.write_str("; no step of the protocol passes the filters"),
-            None => f.write_str("; none is a step of the protocol, as when no majority or no proposer runs"),
-        }
+            ExplainSummary { lines: 1.., .. } => "",
+            ExplainSummary { is_filtered: true, .. } => "; no step of the protocol passes the filters",
+            _ => "; none is a step of the protocol",
+        })
     }
 }

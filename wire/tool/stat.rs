@@ -15,7 +15,7 @@ pub use text::text;
 
 use crate::capture::SkippedFrames;
 use crate::dump::{CaptureInput, Filter, Host, SenderId};
-use crate::explain::{Detail, ElectionVerb, Event, Interpreter, Step};
+use crate::explain::{Conclusion, Detail, ElectionVerb, Event, Interpreter, Step};
 use crate::facts::decided_until;
 use crate::outline::Part;
 use crate::sighting::Sighting;
@@ -33,8 +33,9 @@ pub struct Stat {
     files: Vec<String>,
     counts: PacketCounts,
     hops: Hops,
-    /// How many votes make a majority.
-    quorum: usize,
+    /// How many acceptors the votes mention.
+    acceptors: Option<usize>,
+    conclusions: Vec<Conclusion>,
     packets: Timeline,
     values: Timeline,
     leaders: Vec<Leads>,
@@ -72,7 +73,7 @@ pub fn stat(inputs: Vec<CaptureInput>, filter: &Filter, host: &mut dyn Host) -> 
             stat.see(&sighting, &events, &interpreter);
         }
     });
-    stat.quorum = interpreter.quorum();
+    (stat.acceptors, stat.conclusions) = (interpreter.acceptors(), interpreter.conclusions());
     stat
 }
 

@@ -4,16 +4,18 @@
 //! that contain the value. A value can span several entries, and be decided more than once.
 //! [`tell`] prints their steps as `wire dump --explain` does, and then the times between them.
 
+mod search;
 #[cfg(test)]
 mod tests;
 mod times;
 
 use crate::dump::{CaptureInput, Filter, Host, InstanceFilter};
-use crate::explain::{Detail, Event, Interpreter, Lines, Step};
+use crate::explain::{Detail, Event, Interpreter, Lines, Step, quoted};
 use crate::facts::{EntryId, entry_ids};
 use crate::outline::Front;
 use crate::sighting::{self, Sighting};
 use crate::text::TextBuffer;
+use search::{MATCHES_MAX, TextSearch};
 use std::collections::{BTreeMap, BTreeSet};
 use times::StepTimes;
 use wire::{Body, Entry, Kind, Range};
@@ -25,7 +27,9 @@ const STARTS_SHOWN: usize = 5;
 
 /// What a story is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Subject {
+pub enum Subject<'a> {
+    /// The first value that equals this text, or else the first that begins with it.
+    Text(&'a [u8]),
     /// Everything that was proposed for this instance.
     Instance(u64),
     /// The value that begins in this entry of a client.
@@ -44,6 +48,8 @@ pub struct StoryScope {
     entries: BTreeSet<EntryId>,
     /// For each earlier start of the client: the first instance that has its entry of the same number.
     earlier_starts: Vec<Option<u64>>,
+    /// How many values match the text as well as this one.
+    matches: usize,
     /// Some packets cannot be read without a key.
     is_sealed: bool,
     /// A batch that may hold the subject is cut, so entries and instances cannot be matched.
@@ -55,8 +61,12 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
     let mut found = StoryScope::default();
     // The client's entries: the instances that contain each, and whether the value ends in it.
     let mut pieces: BTreeMap<EntryId, (BTreeSet<u64>, bool)> = BTreeMap::new();
+    let mut search = if let Subject::Text(text) = subject { Some(TextSearch::new(text)) } else { None };
     // If an entry was cut, the value is taken to end in it.
     let mut piece = |id: EntryId, entry: Option<&Entry>, instance: Option<u64>| {
+        if let (Some(search), Some(entry)) = (&mut search, entry) {
+            search.see(entry, instance);
+        }
         let Subject::Value { client, number } = subject else { return };
         if id.0 == client && (number..number.saturating_add(PIECES)).contains(&id.2) {
             let (instances, ends) = pieces.entry(id).or_insert((BTreeSet::new(), true));
@@ -75,6 +85,7 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
                 let client = outline.sender.id;
                 let entry =
                     if let Some(Body::Submit(body, bytes)) = body { body.entry(client, bytes) } else { None };
+                found.is_cut |= body.is_none() && matches!(subject, Subject::Text(_));
                 piece((client, session, number), entry.as_ref(), None);
             }
             (_, Some((instance, _)), Some(Body::Phase2a(_, batch) | Body::Repair(_, batch))) => {
@@ -90,6 +101,12 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
         }
     });
     match subject {
+        Subject::Text(_) => {
+            if let Some(value) = search.and_then(|search| search.found) {
+                (found.entries, found.instances, found.matches) =
+                    (value.entries, value.instances, value.matches.len());
+            }
+        }
         Subject::Instance(instance) => drop(found.instances.insert(instance)),
         Subject::Value { client, number } => {
             let mut starts = pieces.iter().filter(|(id, _)| id.2 == number);
@@ -130,7 +147,13 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
     });
     print(&mut lines, 0);
     if !times.is_about_subject {
+        text.0.clear();
+    }
+    interpreter.ending().for_each(|event| lines.add(event));
+    std::iter::from_fn(|| lines.release(0)).for_each(|line| line.print(&mut text.0, false));
+    if !times.is_about_subject {
         let subject = match subject {
+            Subject::Text(value) => format!("the value {}", quoted(value)),
             Subject::Instance(instance) => format!("instance {instance}"),
             Subject::Value { client, number } => format!("entry {number} of client {client}"),
         };
@@ -139,7 +162,7 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
             StoryScope { is_cut: true, .. } => "can be read, but the capture has cut batches",
             _ => "is in the capture",
         };
-        return format!("nothing about {subject} {cause}\n");
+        return format!("nothing about {subject} {cause}\n{}", text.0);
     }
     writeln!(text);
     found.write_places(&mut text, subject);
@@ -162,7 +185,10 @@ impl StoryScope {
                 let entry = |number| (outline.sender.id, session, number);
                 self.entries.range(entry(number)..=entry(number.saturating_add(1))).next().is_some()
             }
-            _ => matches!(outline.kind, Kind::Submit | Kind::Ack | Kind::Report) || sighting.wanted,
+            _ => {
+                matches!(outline.kind, Kind::Submit | Kind::Ack | Kind::Report | Kind::ProcessStatus)
+                    || sighting.wanted
+            }
         })
     }
 
@@ -175,6 +201,12 @@ impl StoryScope {
         };
         match event.step {
             Step::Submit { session, entries, .. } => has_entry(session, entries),
+            Step::Acknowledged { client, session, entries, .. } => self
+                .entries
+                .range((client, session, entries.first)..(client, session, entries.until))
+                .next()
+                .is_some(),
+            Step::Question { session } => has_entry(session, Range::new(0, 1)),
             Step::Lost { packet, .. } if packet.kind.whole() == Kind::Submit => {
                 self.entries.iter().any(|entry| packet.range.is_some_and(|lost| has_entry(entry.1, lost)))
             }
@@ -184,7 +216,11 @@ impl StoryScope {
 
     /// Writes the instances and entries that contain a value.
     fn write_places(&self, to: &mut TextBuffer, subject: Subject) {
-        let Subject::Value { client, number } = subject else { return };
+        let (Subject::Text(_) | Subject::Value { .. }, Some((client, _, number))) =
+            (subject, self.entries.first())
+        else {
+            return;
+        };
         let place = match (self.instances.first().zip(self.instances.last()), self.instances.len()) {
             (None, _) if self.is_cut => "its instance is unknown, because the capture has cut batches".into(),
             (None, _) => "in no instance that the capture shows".into(),
@@ -194,6 +230,10 @@ impl StoryScope {
         writeln!(to, "Client {client}, entry {number}: {place}");
         if self.entries.len() > 1 {
             writeln!(to, "Its last value goes on: it takes {} entries", self.entries.len());
+        }
+        if let (Subject::Text(text), 2..) = (subject, self.matches) {
+            let bound = if self.matches == MATCHES_MAX { "at least " } else { "" };
+            writeln!(to, "This is the first of {bound}{} values that match {}.", self.matches, quoted(text));
         }
         if !self.earlier_starts.is_empty() {
             let starts = self.earlier_starts.len() + 1;

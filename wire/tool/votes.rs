@@ -29,9 +29,9 @@ impl Stances {
         (at < STANCES_MAX).then_some(at as u16)
     }
 
-    /// How many votes make a majority of the most acceptors that any voter knows.
-    pub fn quorum(&self) -> usize {
-        self.0.iter().map(|stance| stance.lives.len()).max().unwrap_or(0) / 2 + 1
+    /// The most acceptors that any voter knows. `None` if nobody has voted.
+    pub fn acceptors(&self) -> Option<usize> {
+        self.0.iter().map(|stance| stance.lives.len()).max().filter(|count| *count > 0)
     }
 
     /// The acceptor that has taken a stance, and its life.

@@ -2,6 +2,8 @@
 //! a whole capture and as what poor captures leave of them; and (with `--cfg planted`) planted bugs are found.
 
 #[cfg(not(planted))]
+mod endings;
+#[cfg(not(planted))]
 mod explain;
 #[cfg(not(planted))]
 mod steps;
@@ -98,7 +100,7 @@ fn the_tools_follow_values_through_fragments() {
     let first = dumped.lines().find(|line| line.contains("2a-fragment")).expect("something spans");
     let instance = first.split(' ').find_map(|word| word.strip_prefix('i')?.parse().ok()).expect(first);
     let story = traces::told(&bytes, Subject::Instance(instance));
-    for what in ["  submit  ", "  accept  ", "  decided  ", " s  submit → ack"] {
+    for what in ["  submit  ", "  accept  ", "  decided  ", "  ack  ", " s  submit → ack"] {
         assert!(story.contains(what), "{what}: {story}");
     }
     assert_eq!(traces::counted(&bytes)["values_chosen"], 10);

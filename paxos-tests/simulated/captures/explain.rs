@@ -8,22 +8,45 @@ use paxos_replica::{RequestId, Scope};
 use paxos_sim::check::CheckedLog;
 use paxos_sim::{Explorer, Script, Story, Watch};
 use std::collections::BTreeSet;
-use std::ops::RangeInclusive;
 use wire::pcapng::{self, Direction, Passage};
 use wire::{Batch, Control, Entry, LISTED, Layout, ProcessId, Role, ServiceName, Stamp, Submit};
 
-/// The instances of a line that announces a decision, and its text after the colon.
-pub fn decision(line: &str) -> Option<(RangeInclusive<u64>, &str)> {
-    let (_, rest) = line.split_once("  decided   instance")?;
-    let numbers: Vec<u64> = rest.split(',').next()?.split(' ').filter_map(|word| word.parse().ok()).collect();
-    let values = rest.split_once(": ").and_then(|(_, values)| values.split(" (over ").next());
-    Some((numbers[0]..=numbers[numbers.len() - 1], values.unwrap_or_default()))
+/// The instances that a line names.
+pub struct NamedInstances {
+    pub numbers: Vec<u64>,
+    /// A line with many gaps names only its first and last instance.
+    pub is_complete: bool,
 }
 
-/// What the learners have printed for these instances. The simulator has compared each learner's output with it.
-fn printed<'a>(log: &'a CheckedLog, instances: &RangeInclusive<u64>) -> Vec<&'a [u8]> {
+/// Reads `instances 1 to 4, 6 and 7` or `20 instances between 1 and 40` behind this verb, and returns the rest too.
+pub fn instances<'a>(line: &'a str, verb: &str) -> Option<(NamedInstances, &'a str)> {
+    let (_, rest) = line.split_once(&format!(" {verb:<10}"))?;
+    let (count, list) = rest.split_once("instance")?;
+    let (mut numbers, mut is_run) = (Vec::<u64>::new(), false);
+    for word in list.split(' ').skip(1) {
+        match (word, word.trim_end_matches([',', ':']).parse()) {
+            (_, Ok(last)) if std::mem::take(&mut is_run) => {
+                numbers.extend(numbers[numbers.len() - 1] + 1..=last)
+            }
+            (_, Ok(number)) => numbers.push(number),
+            ("to" | "and" | "between", _) => is_run = word == "to",
+            _ => break,
+        }
+    }
+    Some((NamedInstances { numbers, is_complete: count.is_empty() }, rest))
+}
+
+/// The instances of a line that announces a decision, and its text after the colon.
+pub fn decision(line: &str) -> Option<(NamedInstances, &str)> {
+    let (instances, rest) = instances(line, "decided")?;
+    let values = rest.split_once(": ").and_then(|(_, values)| values.split(" (over ").next());
+    Some((instances, values.unwrap_or_default()))
+}
+
+/// What the learners have printed for an instance. The simulator has compared each learner's output with it.
+fn printed(log: &CheckedLog, instance: u64) -> Vec<&[u8]> {
     let place = |instance| log.delivery.output_before(Position { instance, ..Position::START });
-    let (mut at, end, mut values) = (place(*instances.start()), place(instances.end() + 1), Vec::new());
+    let (mut at, end, mut values) = (place(instance), place(instance + 1), Vec::new());
     while at < end {
         let value =
             log.delivery.origin(at).and_then(|origin| log.delivery.value(&origin)).expect("one begins");
@@ -34,20 +57,25 @@ fn printed<'a>(log: &'a CheckedLog, instances: &RangeInclusive<u64>) -> Vec<&'a 
 }
 
 /// Checks one decision. Returns whether it named values that could be compared one by one.
-pub fn compare(log: &CheckedLog, instances: &RangeInclusive<u64>, text: &str, line: &str) -> bool {
-    let batches = instances.clone().map(|instance| Batch::again(log.batches.chosen(instance).expect(line)));
-    let batches: Vec<Batch> = batches.collect();
+pub fn compare(log: &CheckedLog, instances: &NamedInstances, text: &str, line: &str) -> bool {
+    let numbers = || instances.numbers.iter().copied();
+    let batches: Vec<Batch> =
+        numbers().map(|instance| Batch::again(log.batches.chosen(instance).expect(line))).collect();
     assert_eq!(
         text == "[no-op]",
         batches[0].is_noop() && !text.contains("[value not seen]") && !text.contains("[cut"),
         "{line}"
     );
-    if !text.starts_with(['"', '…']) || text.contains(['\\', '\'', '[']) || text.contains(" is cut ") {
+    if !instances.is_complete
+        || !text.starts_with(['"', '…'])
+        || text.contains(['\\', '\'', '['])
+        || text.contains(" is cut ")
+    {
         return false;
     }
     let shown: Vec<&str> = text.split('"').skip(1).step_by(2).collect();
     let entries = || batches.iter().flat_map(|batch| batch.entries());
-    let mut values = printed(log, instances);
+    let mut values: Vec<&[u8]> = numbers().flat_map(|instance| printed(log, instance)).collect();
     // Learners skip an entry that was decided before, or ahead of its turn. Then only the batch can tell.
     let is_delivered = entries().map(|entry| usize::from(entry.count())).sum::<usize>() == values.len();
     if !is_delivered {
@@ -83,7 +111,7 @@ fn under_loss_duplication_and_elections_every_decision_is_what_the_learners_prin
             continue; // two logs were founded at once
         }
         let decided: BTreeSet<u64> =
-            whole.lines().filter_map(decision).flat_map(|(range, _)| range).collect();
+            whole.lines().filter_map(decision).flat_map(|(named, _)| named.numbers).collect();
         let is_shown = |instance: &u64| {
             let batch = Batch::again(log.batches.chosen(*instance).expect("it is decided"));
             let raises = |entry: Entry| matches!(Control::of(&entry), Some(Control::Raise { .. }));
@@ -118,7 +146,8 @@ fn the_adversarys_runs_agree_too() {
             continue;
         }
         // A run may end while a later instance is decided and an earlier one is not.
-        let is_delivered = |instances: &RangeInclusive<u64>| *instances.end() < run.world.frontier();
+        let is_delivered =
+            |named: &NamedInstances| named.numbers.iter().all(|one| *one < run.world.frontier());
         for (line, (instances, values)) in text.lines().filter_map(|line| Some((line, decision(line)?))) {
             let (log, line) = (run.world.checker().current(), format!("seed {seed}: {line}"));
             compared += usize::from(is_delivered(&instances) && compare(log, &instances, values, &line));

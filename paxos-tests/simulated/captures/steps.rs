@@ -6,7 +6,6 @@ use super::traces::{Memory, explained};
 use paxos_sim::{Script, SimulatedRun, Story, Trace, Watch};
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
 use std::rc::Rc;
 use wire::pcapng::{self, Direction, Passage};
 use wire::{Packet, ProcessId};
@@ -26,14 +25,14 @@ type Loss = (String, String, String);
 
 /// How many packets the simulator has dropped.
 #[derive(Clone, Copy, Debug, Default)]
-struct Drops {
+pub struct Drops {
     in_network: u64,
     /// The network may have duplicated these, so each is at most one loss.
     at_full_buffer: u64,
 }
 
 /// A run, the trace of each process, and what was dropped.
-fn traced(seed: u64) -> (SimulatedRun, Vec<Vec<u8>>, BTreeMap<Loss, Drops>) {
+pub fn traced(seed: u64, script: &str) -> (SimulatedRun, Vec<Vec<u8>>, BTreeMap<Loss, Drops>) {
     let (sent, arrivals) = (Memory::default(), Rc::new(RefCell::new(Vec::new())));
     let (heard, dropped) = (arrivals.clone(), Rc::new(RefCell::new(BTreeMap::new())));
     let trace = Trace::new(sent.clone()).with_arrivals(move |time_ns, process, bytes| {
@@ -41,7 +40,7 @@ fn traced(seed: u64) -> (SimulatedRun, Vec<Vec<u8>>, BTreeMap<Loss, Drops>) {
     });
     let told = dropped.clone();
     let story = Story::Aloud(Box::new(move |line: &str| count_drops(line, &mut told.borrow_mut())));
-    let script = Script::parse(SCRIPT).expect("well formed");
+    let script = Script::parse(script).expect("well formed");
     let mut run =
         paxos_sim::run_watched(seed, &script, story, Watch { trace: Some(trace), ..Watch::default() });
     run.world.take_trace().expect("it was given one").finish().expect("memory takes it");
@@ -125,12 +124,9 @@ fn named_losses(text: &str) -> BTreeMap<Loss, u64> {
     named
 }
 
-/// The instances of a line with this verb.
-fn instances(line: &str, verb: &str) -> Option<RangeInclusive<u64>> {
-    let (_, rest) = line.split_once(&format!(" {verb:<10}instance"))?;
-    let numbers: Vec<u64> =
-        rest.split([',', ':']).next()?.split(' ').filter_map(|word| word.parse().ok()).collect();
-    Some(numbers[0]..=numbers[numbers.len() - 1])
+/// The instances that a line with this verb names.
+fn instances(line: &str, verb: &str) -> Option<Vec<u64>> {
+    super::explain::instances(line, verb).map(|(named, _)| named.numbers)
 }
 
 /// Checks that each step stands below the steps that lead to it. Instance 0 is the log's own.
@@ -209,7 +205,7 @@ fn assert_submits_come_first(seed: u64, text: &str, run: &SimulatedRun) {
 fn no_step_precedes_its_cause_and_the_losses_and_decisions_are_those_of_the_simulator() {
     let (mut losses, mut decisions) = (0, 0);
     for seed in seeds(1..5) {
-        let (run, traces, dropped) = traced(seed);
+        let (run, traces, dropped) = traced(seed, SCRIPT);
         assert_eq!(run.result, Ok(()), "seed {seed}");
         let text = explained(&traces);
         if text.contains(" in log ") {

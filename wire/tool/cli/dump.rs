@@ -32,7 +32,8 @@ after a packet say why it was refused or not sent, and what the process missed b
 
 With --explain a line shows who takes which step: prepare, promise, accept, accepted, decided and a few
 more. It stands for all packets that say the same. A decision is printed only if the capture has the
-votes of a majority, or the leader's word. docs/reference/tracing.md lists the steps.
+votes of a majority, or the leader's word. The last lines say what is still open, and why.
+docs/reference/tracing.md lists the steps.
 
 --since and --until use the same seconds. A filter on the content of packets leaves out malformed
 ones. If the capture cut a packet, a filter sees only its kind and sender, and the instance and
@@ -48,6 +49,7 @@ Examples:
   wire dump run.pcap --explain                only the protocol
   wire dump run.pcap                          every packet
   wire dump a.pcap b.pcap --instance 7        what two hosts saw of one instance, by time
+  wire dump run.pcap --explain --kind leads,resigns,stalled
   wire dump run.pcap --kind 2a,2b --ballot 3.P1
   wire dump run.pcap --json | jq .kind        the objects are described in wire/tool/json.md
   tcpdump -i lo -U -w - udp | wire dump -     watch while it happens
@@ -102,6 +104,9 @@ pub struct DumpArgs {
 
 pub fn run(args: DumpArgs) -> Result<ExitCode, String> {
     captures::stdin_once(&args.files)?;
+    if !args.explain {
+        args.filter.refuse_steps()?;
+    }
     let mut keys = args.key.keys()?;
     let stdout = io::stdout();
     let options = DumpOptions {
@@ -286,7 +291,7 @@ mod tests {
     fn filters_are_understood_as_they_are_written() {
         let line = "a b --kind 2a,catch-up --instance 7..9 --ballot 3.P1 --from A2,l1 --client C1,2 --since -1 --until 2s";
         let filter = parse(line).expect("well formed");
-        assert_eq!(filter.kinds, [Kind::Phase2a, Kind::CatchUp]);
+        assert_eq!(filter.kinds, ["2a", "catch-up"]);
         assert_eq!(filter.instances, Some(InstanceFilter { first: 7, last: 8 }));
         assert_eq!(filter.ballot, Some(BallotId { round: 3, proposer: 1 }));
         assert_eq!(filter.from.len(), 2);
@@ -301,6 +306,13 @@ mod tests {
         for kind in Kind::ALL {
             assert!(told.contains(kind.name()), "{told}");
         }
+    }
+
+    #[test]
+    fn a_step_is_a_kind_only_in_an_explanation() {
+        let filter = parse("a --kind 2a,decided").expect("both are known");
+        assert!(filter.refuse_steps().is_err_and(|told| told.ends_with("--explain --kind decided")));
+        assert_eq!(parse("a --kind 2a,submit,ack").map(|filter| filter.refuse_steps()), Ok(Ok(())));
     }
 
     #[test]

@@ -77,6 +77,9 @@ fn target(text: &str) -> Result<Target, String> {
 }
 
 pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
+    if !args.explain {
+        args.filter.refuse_steps()?;
+    }
     let mut talk = Talk::default();
     let (_, inputs) = args.captures.open(&mut talk)?;
     if inputs.is_empty() {

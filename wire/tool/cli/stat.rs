@@ -7,8 +7,8 @@ use std::process::ExitCode;
 
 const AFTER_HELP: &str = "\
 Each packet counts once, even if several captures, interfaces or receivers show it. Times are those of
-the captures, and the clocks of several hosts are taken to agree. A gap in the sequence numbers of a
-sender means that packets were lost on the way to the capture, or were not sent there.
+the captures, and the clocks of several hosts are taken to agree. A loss shows only if one capture has the
+packet, and that of its receiver goes on without it. The last lines say what is still open, and why.
 
 Memory is bounded: wire stat distinguishes 64 processes, and follows 4096 instances and 7000 entries at
 once.
@@ -35,6 +35,7 @@ pub struct StatArgs {
 }
 
 pub fn run(args: StatArgs) -> Result<ExitCode, String> {
+    args.filter.refuse_steps()?;
     let mut talk = Talk::default();
     let (_, inputs) = args.captures.open(&mut talk)?;
     if inputs.is_empty() {

@@ -9,7 +9,7 @@ use wire::{Bundle, Hello, Key, Keys, Kind, Layout, PACKET_MAX, ProcessId, Role, 
 
 /// The lines without their times and addresses, and then the warnings.
 fn dumped(stream: impl DatagramStream, kinds: &[Kind], depth: Depth) -> Vec<String> {
-    let filter = Filter { kinds: kinds.to_vec(), ..Filter::default() };
+    let filter = Filter { kinds: kinds.iter().map(|kind| kind.name()).collect(), ..Filter::default() };
     let options = DumpOptions { filter, depth, ..DumpOptions::default() };
     let inputs = vec![CaptureInput { name: "a".into(), stream: Box::new(stream) }];
     let mut heard = Heard::default();

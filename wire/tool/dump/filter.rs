@@ -17,9 +17,9 @@ use zerocopy::FromBytes;
 #[derive(clap::Args, Clone, Debug, Default, PartialEq, Eq)]
 #[command(about = None, long_about = None, next_help_heading = "Filters, all of which must hold")]
 pub struct Filter {
-    /// Packets of these kinds, for example 2a,2b
+    /// Packets of these kinds, for example 2a,2b. With --explain also steps, for example decided,lost
     #[arg(long = "kind", value_name = "KIND,…", value_delimiter = ',', value_parser = values::kind())]
-    pub kinds: Vec<Kind>,
+    pub kinds: Vec<&'static str>,
 
     /// Packets about one of these instances: 7, 7..9 (7 and 8), 7.. or ..9. These are 2a, value,
     /// 2b, 1b, catch-up and fetch
@@ -94,7 +94,27 @@ impl From<bool> for FilterMatch {
     }
 }
 
+/// Whether these names select a packet. The name of a long packet also selects its fragments.
+pub fn names_kind(names: &[&str], kind: Kind) -> bool {
+    names.contains(&kind.name()) || names.contains(&kind.whole().name())
+}
+
 impl Filter {
+    /// The filter for the packets of an explanation, in which the kinds select steps instead.
+    pub(crate) fn without_kinds(&self) -> Filter {
+        Filter { kinds: Vec::new(), ..self.clone() }
+    }
+
+    /// Refuses the name of a step for a view of packets, which would otherwise be empty.
+    pub(crate) fn refuse_steps(&self) -> Result<(), String> {
+        match self.kinds.iter().find(|name| Kind::ALL.iter().all(|kind| kind.name() != **name)) {
+            Some(step) => Err(format!(
+                "{step} is a step and no kind of packet; select it with wire dump --explain --kind {step}"
+            )),
+            None => Ok(()),
+        }
+    }
+
     pub(crate) fn wants_time(&self, time_ns: i128) -> bool {
         self.since_ns.is_none_or(|since| since <= time_ns)
             && self.until_ns.is_none_or(|until| time_ns < until)
@@ -169,7 +189,7 @@ impl Filter {
 
     pub(crate) fn wants_front(&self, kind: Kind, sender: SenderId) -> bool {
         !self.malformed
-            && (self.kinds.is_empty() || self.kinds.contains(&kind) || self.kinds.contains(&kind.whole()))
+            && (self.kinds.is_empty() || names_kind(&self.kinds, kind))
             && (self.from.is_empty() || self.from.contains(&sender))
     }
 

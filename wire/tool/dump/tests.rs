@@ -211,8 +211,8 @@ fn what_is_malformed_is_shown_alone_or_with_all_packets() {
         |filter| dumped_with(&[&file], &DumpOptions { filter, ..DumpOptions::default() }).0.lines().count();
     assert_eq!(lines(Filter::default()), 4);
     assert_eq!(lines(Filter { malformed: true, ..Filter::default() }), 1);
-    assert_eq!(lines(Filter { kinds: vec![wire::Kind::Hello], ..Filter::default() }), 2);
-    assert_eq!(lines(Filter { kinds: vec![wire::Kind::Nack], ..Filter::default() }), 0);
+    assert_eq!(lines(Filter { kinds: vec![wire::Kind::Hello.name()], ..Filter::default() }), 2);
+    assert_eq!(lines(Filter { kinds: vec![wire::Kind::Nack.name()], ..Filter::default() }), 0);
 }
 
 #[test]
@@ -264,7 +264,7 @@ fn of_a_packet_that_a_trace_cut_the_filters_see_what_is_left_of_it() {
         |first| Filter { instances: Some(InstanceFilter { first, last: first }), ..Filter::default() };
     let from = |role| Filter { from: vec![SenderId { role, id: 1 }], ..Filter::default() };
     let ballot = |round| Filter { ballot: Some(BallotId { round, proposer: 1 }), ..Filter::default() };
-    let kinds = |kind| Filter { kinds: vec![kind], ..Filter::default() };
+    let kinds = |kind: wire::Kind| Filter { kinds: vec![kind.name()], ..Filter::default() };
     assert_eq!((lines(instances(7)), lines(instances(8))), (1, 0));
     assert_eq!((lines(from(wire::Role::Proposer)), lines(from(wire::Role::Learner))), (1, 0));
     assert_eq!((lines(ballot(3)), lines(ballot(2))), (1, 0));
@@ -318,7 +318,7 @@ fn a_filter_warns_of_the_packets_that_it_cannot_judge() {
     let sealed = trace_of(&vote, 1000, "");
     for (file, remedy) in [(&cut, "--trace-snap 0"), (&sealed, "--key")] {
         assert!(warnings(file, seven()).iter().all(|text| text.contains(remedy)), "{remedy}");
-        assert_eq!(warnings(file, Filter { kinds: vec![wire::Kind::Phase2a], ..seven() }), ["", ""]);
+        assert_eq!(warnings(file, Filter { kinds: vec![wire::Kind::Phase2a.name()], ..seven() }), ["", ""]);
     }
     assert!(warnings(&sealed, Filter::default())[1].contains("--key"));
     assert!(warnings(&cut, Filter::default())[1].contains("--trace-snap 0"));

@@ -1,8 +1,8 @@
 //! What the interpreter reports to the views: a step, with its time and its processes.
 
 use super::step::Step;
-use crate::dump::SenderId;
-use wire::Role;
+use crate::dump::{SenderId, names_kind};
+use wire::{Kind, Role};
 
 /// A step that the capture shows.
 #[derive(Debug)]
@@ -43,6 +43,18 @@ impl Event {
     pub fn new(time_ns: i128, log: Option<u32>, step: Step) -> Event {
         let occurrence = Occurrence::First { key: None };
         Event { time_ns, sender: None, receiver: None, log, step, occurrence, is_hidden: false }
+    }
+
+    /// Whether `--kind` selects it: by its verb, or by the kind of the packet that has shown it.
+    pub fn is_among(&self, kinds: &[&str], shown_by: Option<Kind>) -> bool {
+        let packet = match self.step {
+            Step::Lost { packet, .. } => Some(packet.kind),
+            Step::TraceEnd { .. } | Step::Return { .. } => None,
+            _ => shown_by,
+        };
+        kinds.is_empty()
+            || kinds.contains(&self.step.verb())
+            || packet.is_some_and(|kind| names_kind(kinds, kind))
     }
 
     pub fn sent(self, sender: SenderId, receiver: Option<Receiver>) -> Event {

@@ -2,26 +2,29 @@
 
 mod catch_up;
 mod election;
+mod guests;
 mod losses;
 mod voting;
 
 use super::Detail;
+use super::ending::{Conclusion, Ending};
 use super::event::{Event, Occurrence, Receiver};
 use super::log::{Log, SeenBatch};
 use super::recent::{QuickHash, RecentMap};
+use super::roster::Roster;
 use super::step::Step;
 use super::traces::Traces;
 use super::values::{Contents, ValueReader};
 use crate::addresses::{Addresses, Audience};
 use crate::dump::{CaptureInput, Filter, SenderId};
-use crate::facts::{entry_ids, led_ballot};
+use crate::facts::{EntryId, entry_ids, led_ballot};
 use crate::outline::{Front, Outline, Part};
 use crate::requests::{CatchUpRequest, Requests};
 use crate::sighting::Sighting;
 use std::hash::{BuildHasher, Hash};
 use std::net::SocketAddr;
 use std::rc::Rc;
-use wire::{AckRecord, Ballot, Batch, Body, Entry, Kind, Packet, Range, Role, SessionStatus, flags};
+use wire::{Ballot, Batch, Body, Entry, Kind, Packet, Range, Role, flags};
 
 /// How many logs are followed at once.
 const LOGS_MAX: usize = 4;
@@ -45,6 +48,9 @@ pub struct Interpreter<'a> {
     /// The steps that their senders may repeat, by key.
     taken: RecentMap<u64, TakenStep>,
     values: ValueReader,
+    /// The values of the latest entries, for their acks.
+    submitted: RecentMap<EntryId, Rc<Contents>>,
+    roster: Roster,
     pub addresses: Addresses,
     traces: Traces,
     requests: Requests,
@@ -108,6 +114,8 @@ impl<'a> Interpreter<'a> {
             events: Vec::new(),
             taken: RecentMap::default(),
             values: ValueReader::new(detail),
+            submitted: RecentMap::default(),
+            roster: Roster::default(),
             addresses: Addresses::default(),
             traces: Traces::new(inputs.iter().map(|input| input.name.as_str()), detail),
             requests: Requests::default(),
@@ -146,19 +154,25 @@ impl<'a> Interpreter<'a> {
     /// The proposer that leads, as far as the capture has shown.
     pub fn leader(&self) -> Option<SenderId> {
         let leader = &self.log.leader;
-        (!leader.ballot.is_zero() && !leader.has_resigned)
-            .then(|| SenderId { role: Role::Proposer, id: leader.ballot.proposer() })
+        (!leader.ballot.is_zero() && !leader.has_resigned).then(|| leader.process())
     }
 
-    /// How many votes make a majority.
-    pub fn quorum(&self) -> usize {
-        self.log.stances.quorum()
+    /// How many acceptors there are, as far as their votes show.
+    pub fn acceptors(&self) -> Option<usize> {
+        self.log.stances.acceptors()
     }
 
-    /// The first instance without a decision that the filter asks for, and how many there are.
-    pub(super) fn undecided(&self) -> Option<(u64, usize)> {
-        let mut wanted = self.log.undecided().filter(|instance| self.filter.wants_instance(*instance));
-        Some((wanted.next()?, 1 + wanted.count()))
+    /// What is open after the latest packet, and why.
+    pub fn conclusions(&self) -> Vec<Conclusion> {
+        let Interpreter { filter, roster, log, submitted, .. } = self;
+        Ending { filter, roster, log, submitted, deaf_links: self.traces.deaf_links() }.conclusions()
+    }
+
+    /// The same as steps, at the time of that packet.
+    pub fn ending(&self) -> impl Iterator<Item = Event> {
+        self.conclusions()
+            .into_iter()
+            .map(|conclusion| Event::new(self.roster.now_ns, None, Step::Ending(conclusion)))
     }
 
     fn find_steps(&mut self, sighting: &Sighting) {
@@ -167,6 +181,7 @@ impl<'a> Interpreter<'a> {
         };
         let (time_ns, kind) = (sighting.time_ns, outline.kind.whole());
         self.log.leader.hear(&outline, time_ns);
+        self.roster.hear(&outline, packet.as_ref(), time_ns);
         let led = match (&packet, outline.front) {
             (Some(packet), _) => led_ballot(packet),
             (None, Front::Phase2a { ballot, .. }) => Some(ballot),
@@ -180,6 +195,7 @@ impl<'a> Interpreter<'a> {
             Some(Body::Hello(body, _)) => outline.sender.role != Role::Proposer || !body.ends(outline.sender),
             Some(Body::Checkpoint(body)) => body.kept_from.get() == 0,
             Some(Body::Ack(..) | Body::Report(_)) => false,
+            Some(Body::ProcessStatus(_)) => outline.sender.role != Role::Learner,
             _ => !is_step(kind) && led.is_none(),
         };
         if is_routine {
@@ -201,6 +217,7 @@ impl<'a> Interpreter<'a> {
             self.leads(&message, ballot);
         }
         self.interpret(&message);
+        self.log.note_time(time_ns);
     }
 
     fn interpret(&mut self, message: &Message) {
@@ -218,11 +235,7 @@ impl<'a> Interpreter<'a> {
         match packet.body {
             Body::Submit(body, piece) => match body.entry(packet.sender.id, piece) {
                 Some(entry) => self.submit(message, entry.incarnation, entry.number, Some(entry)),
-                None => {
-                    let step = Step::Question { session: body.session.get() };
-                    let event = Event { is_hidden: true, ..message.event(Receiver::Unknown, step) };
-                    self.report_once((Kind::Submit as u8, message.origin()), message.sending, |_| event);
-                }
+                None => self.question(message, body.session.get()),
             },
             Body::Phase1a(body) => self.prepare(message, body),
             Body::Phase1b(body, _, runs) => self.promise(message, body, runs),
@@ -246,9 +259,8 @@ impl<'a> Interpreter<'a> {
             Body::Hello(..) => self.resign(message, "because its process ends"),
             Body::Checkpoint(body) => self.trimmed(message, body),
             Body::Ack(_, records) => records.iter().for_each(|record| self.acknowledge(message, record)),
-            Body::Report(body) if packet.sender.role == Role::Learner => {
-                self.report_hidden(message, Step::Delivered { until: body.delivered_until.get() });
-            }
+            Body::Report(body) if packet.sender.role == Role::Learner => self.read_report(message, body),
+            Body::ProcessStatus(body) => self.read_status(message, body),
             _ => {}
         }
     }
@@ -257,12 +269,6 @@ impl<'a> Interpreter<'a> {
         let contents = event.step.contents().filter(|_| !event.step.is_answer());
         let is_hidden = event.is_hidden || contents.is_some_and(|contents| self.hides(contents));
         self.events.push(Event { is_hidden, ..event });
-    }
-
-    fn report_hidden(&mut self, message: &Message, step: Step) {
-        if message.sending.is_wanted {
-            self.report(Event { is_hidden: true, ..message.event(Receiver::Unknown, step) });
-        }
     }
 
     /// Reports a step that its sender may repeat, unless the packet is only a copy.
@@ -332,26 +338,6 @@ impl<'a> Interpreter<'a> {
             values: batch.map(|batch| batch.entries().map(values_in).sum()),
             digest: batch.map(|batch| wire::checksum(0, batch.as_bytes())),
             is_wanted: clients.is_empty() || batch.is_some_and(has_client),
-        }
-    }
-
-    fn submit(&mut self, message: &Message, session: u64, number: u64, entry: Option<Entry>) {
-        let receiver = match self.addresses.audience(message.destination) {
-            Audience::One(process) => Receiver::One(process),
-            _ => Receiver::Group(Role::Proposer),
-        };
-        // What a client repeats to a new leader gets a new line.
-        let identity = (Kind::Submit as u8, message.sender().id, session, number, self.log.leader.ballot);
-        self.report_once(identity, message.sending, |this| {
-            let contents = Rc::new(entry.map_or_else(Contents::cut, |entry| this.values.read([entry])));
-            message.event(receiver, Step::Submit { session, entries: only(number), contents })
-        });
-    }
-
-    fn acknowledge(&mut self, message: &Message, record: &AckRecord) {
-        if record.status() == Some(SessionStatus::Open) {
-            let until = (record.client.get(), record.incarnation.get(), record.decided_until.get());
-            self.report_hidden(message, Step::Acknowledged { until });
         }
     }
 }

@@ -1,7 +1,9 @@
 //! What the capture shows of one log: its proposals, the votes for them, and so its decisions.
 
+use super::roster::Progress;
 use super::step::{Decision, EarlierVote, Evidence, Step};
 use super::values::Contents;
+use crate::dump::SenderId;
 use crate::facts::EntryId;
 use crate::outline::Outline;
 use crate::votes::Stances;
@@ -29,6 +31,13 @@ pub struct SeenBatch {
     pub digest: Option<u64>,
     /// It passes the filter for clients.
     pub is_wanted: bool,
+}
+
+impl SeenBatch {
+    /// Its entries, unless the capture has cut them.
+    pub fn known_entries(&self) -> Option<&[EntryId]> {
+        self.digest.map(|_| &*self.entries)
+    }
 }
 
 /// What one ballot has proposed for an instance.
@@ -78,6 +87,10 @@ pub struct Leadership {
 }
 
 impl Leadership {
+    pub fn process(&self) -> SenderId {
+        SenderId { role: Role::Proposer, id: self.ballot.proposer() }
+    }
+
     pub fn hear(&mut self, outline: &Outline, time_ns: i128) {
         const OFFER: u8 = flags::LEADING | flags::WAITING;
         if (outline.sender.role, outline.sender.id) == (Role::Proposer, self.ballot.proposer()) {
@@ -98,6 +111,10 @@ pub struct Log {
     /// The highest ballot of a 1a.
     pub prepared: Ballot,
     pub stances: Stances,
+    /// By learner.
+    pub learners: BTreeMap<u16, Progress>,
+    /// The first instance without a decision, and since when it is the first.
+    pub first_undecided: Option<(u64, i128)>,
     /// A ring of the latest [`INSTANCES_MAX`] instances. Those below `floor` take no more votes.
     instances: Vec<Instance>,
     floor: u64,
@@ -132,7 +149,21 @@ impl Log {
 
     /// The instances that have a proposal or a vote, but no decision.
     pub fn undecided(&self) -> impl Iterator<Item = u64> {
-        self.undecided.iter().copied()
+        self.undecided.range(self.horizon..).copied()
+    }
+
+    /// Restarts the clock of [`Log::first_undecided`] if the latest packet has changed that instance.
+    pub fn note_time(&mut self, time_ns: i128) {
+        let first = self.undecided().next();
+        if first != self.first_undecided.map(|(instance, _)| instance) {
+            self.first_undecided = first.map(|instance| (instance, time_ns));
+        }
+    }
+
+    /// The highest ballot that the capture shows for an instance, and the acceptors that have voted in it.
+    pub fn latest_votes_for(&self, instance: u64) -> Option<(Ballot, BTreeSet<u16>)> {
+        let proposal = self.proposals(instance).last()?;
+        Some((proposal.ballot, proposal.votes.iter().map(|stance| self.stances.voter(*stance).0).collect()))
     }
 
     pub fn propose(&mut self, instance: u64, ballot: Ballot, batch: SeenBatch) {

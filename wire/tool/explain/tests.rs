@@ -1,6 +1,8 @@
 //! Explanations of small runs. `paxos-tests/simulated/captures/` compares those of simulated runs with
 //! the learners' output.
 
+mod endings;
+
 use super::*;
 use crate::capture::samples::run::{
     ACCEPTORS, LEARNERS, PROPOSERS, SampleRun, acknowledgement, vote, watermark,
@@ -12,7 +14,7 @@ use crate::stat::{self, tests::counted};
 use std::time::Duration;
 use wire::{
     Ack, Ballot, CatchUp, EntryHeader, Heartbeat, Hello, LISTED, Nack, Phase1a, Phase1b, Phase2a, ProcessId,
-    Range, RangeRecord, Repair, Role, Run, Submit, flags,
+    Range, RangeRecord, Repair, Report, Role, Run, Submit, flags,
 };
 use zerocopy::byteorder::big_endian::U64;
 use zerocopy::{FromZeros, IntoBytes};
@@ -107,7 +109,8 @@ impl Scene {
     }
 
     pub fn acknowledge(&mut self, until: u64) -> &mut Scene {
-        self.send((Role::Proposer, 1), 0, &Ack::new_zeroed(), &[acknowledgement(7, until).as_bytes()])
+        let body = Ack { heard: 0b111.into(), ..Ack::new_zeroed() };
+        self.send((Role::Proposer, 1), 0, &body, &[acknowledgement(7, until).as_bytes()])
     }
 
     /// The capture of it, with every packet encrypted.
@@ -115,6 +118,17 @@ impl Scene {
         let mut run = self.run.clone();
         run.datagrams.iter_mut().for_each(|(_, ip)| ip[28..30].copy_from_slice(&wire::MAGIC_ENCRYPTED));
         run.whole()
+    }
+
+    pub fn report(&mut self, learner: u16, until: u64) -> &mut Scene {
+        let body = Report { ballot: FIRST.into(), delivered_until: until.into(), ..Report::new_zeroed() };
+        self.send((Role::Learner, learner), 0, &body, &[])
+    }
+
+    /// The value goes from its submit to its decision, in entry and instance `number`.
+    pub fn decide(&mut self, number: u64, piece: &Piece) -> &mut Scene {
+        self.submit(number, piece).propose(FIRST, number, piece);
+        self.vote(1, FIRST, number..number + 1).vote(2, FIRST, number..number + 1)
     }
 
     pub fn ask(&mut self, have_until: u64, instance: u64) -> &mut Scene {
@@ -166,8 +180,15 @@ fn explained_with(inputs: Vec<CaptureInput>, options: ExplainOptions) -> Explana
     }
 }
 
+/// The lines without their times, and with single blanks: the steps, and the ending.
+pub fn steps_and_ending(text: &str) -> (Vec<String>, Vec<String>) {
+    let verbs = ["position ", "stuck ", "waits ", "undecided ", "heard ", "deaf ", "stalled "];
+    let lines = text.lines().map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" "));
+    lines.partition(|line| !verbs.iter().any(|verb| line.starts_with(verb)))
+}
+
 pub fn steps(text: &str) -> Vec<String> {
-    text.lines().map(|line| line.split_whitespace().skip(1).collect::<Vec<_>>().join(" ")).collect()
+    steps_and_ending(text).0
 }
 
 fn two_words() -> Scene {
@@ -268,9 +289,9 @@ fn votes_decide_nothing_unless_they_are_a_majority_in_one_ballot_and_of_lives_th
     for votes in scenes {
         let mut scene = Scene::default();
         votes(scene.propose(FIRST, 0, &lines_of("apple\n")));
-        let Explanation { text, summary, .. } = explained(&[scene.run.whole()], Filter::default());
-        assert!(text.contains(" accepted ") && !text.contains("decided"), "{text}");
-        assert!(summary.contains("the capture shows no decision for"), "{summary}");
+        let Explanation { text, .. } = explained(&[scene.run.whole()], Filter::default());
+        assert!(text.contains(" accepted ") && !text.contains(" decided "), "{text}");
+        assert!(text.contains(" undecided instance 0, "), "{text}");
     }
 }
 
@@ -581,7 +602,8 @@ fn a_planned_handover_is_no_silence() {
 fn a_value_is_not_decided_above_the_line_that_submits_it() {
     let (mut scene, full) = (Scene::default(), lines_of(&"apple\n".repeat(100)));
     for number in [0, 1] {
-        scene.submit(2 * number, &full).propose(FIRST, number, &full);
+        let body = Submit { ends: full.0.into(), ..Submit::new(7, 0) };
+        scene.send((Role::Client, 1 + number as u16), 0, &body, &[&full.1]).propose(FIRST, number, &full);
         scene.vote(1, FIRST, number..number + 1).vote(2, FIRST, number..number + 1);
     }
     let steps = scene.steps();
@@ -644,6 +666,79 @@ fn a_process_takes_no_step_between_its_end_and_its_return() {
     assert_eq!(verbs(&[600, 600], 0), "votes; votes; votes");
     assert_eq!(verbs(&[1500], 0), "votes; ends its trace stops here; returns it is heard again; votes");
     assert_eq!(verbs(&[80], 1), "votes; ends its trace stops here; returns it has started again; votes");
+}
+
+#[test]
+fn a_value_is_followed_to_its_ack_and_to_each_learner_and_nothing_is_said_twice() {
+    let mut scene = two_words();
+    scene.acknowledge(1).acknowledge(1).report(1, 0).report(1, 1).report(1, 1).report(2, 1);
+    assert_eq!(
+        scene.steps()[7..],
+        [
+            r#"P1 → C1 ack "apple" "pear""#,
+            "L1 → P1 delivered up to instance 0",
+            "L2 → P1 delivered up to instance 0"
+        ]
+    );
+    let picture = drawn(inputs(&[scene.run.whole()])).0;
+    assert!(picture.contains(">ack &quot;apple&quot; ") && picture.contains(">delivered up to instance 0<"));
+    assert_eq!(scene.acknowledge(4).steps()[10], "P1 → C1 ack entries 1 to 3", "their submits are not seen");
+}
+
+#[test]
+fn a_kind_is_the_word_of_a_step_or_the_name_of_its_packet() {
+    let mut scene = adoption("plum\n");
+    scene.acknowledge(1).report(1, 1).ask(0, 0).answer(0, "plum\n");
+    let selected = |kinds: &[&'static str]| {
+        explained(&[scene.run.whole()], Filter { kinds: kinds.into(), ..Filter::default() }).text
+    };
+    let all = selected(&[]);
+    let word = |line: &str| line.chars().skip(33).take_while(|letter| *letter != ' ').collect::<String>();
+    for line in all.lines() {
+        let verb = VERBS.into_iter().find(|verb| *verb == word(line)).expect(line);
+        assert!(selected(&[verb]).lines().eq(all.lines().filter(|line| word(line) == verb)), "{verb}");
+    }
+    assert_eq!(selected(&["1a", "abandoned"]), selected(&["prepare", "abandoned"]));
+    assert_eq!(selected(&["1a", "abandoned"]).lines().count(), 2);
+}
+
+#[test]
+fn decisions_out_of_order_share_a_line_that_names_its_gaps() {
+    let decided = |order: &[u64]| {
+        let mut scene = Scene::default();
+        for number in 0..12 {
+            scene.propose(FIRST, number, &lines_of(&format!("value {number}\n").repeat(10)));
+        }
+        for &number in order {
+            scene.vote(1, FIRST, number..number + 1).vote(2, FIRST, number..number + 1);
+        }
+        scene.steps()[3..].join("\n").replace(", chosen by A1 and A2 (2 of 3)", "")
+    };
+    let first = r#""value 0" "value 0" "value 0" and"#;
+    assert_eq!(decided(&[3, 1, 4, 0, 2]), format!("decided instances 0 to 4: {first} 47 more"));
+    assert_eq!(decided(&[5, 0, 2, 1]), format!("decided instances 0 to 2 and 5: {first} 37 more"));
+    assert_eq!(decided(&[0, 2, 4, 6, 8, 9]), format!("decided 6 instances between 0 and 9: {first} 57 more"));
+}
+
+#[test]
+fn the_losses_of_one_outage_share_a_line_and_can_be_drawn_alone() {
+    let mut scene = Scene::default();
+    for number in [0..50, 1..50, 50..51].into_iter().flatten() {
+        scene.propose(FIRST, number, &lines_of("apple\n"));
+    }
+    for _ in 0..5 {
+        scene.after(100_000).watermark(FIRST, 0);
+    }
+    let files = [scene.run.whole(), scene.run.pcap(5, usize::MAX, |at| !(1..99).contains(&at))];
+    let filter = Filter { kinds: vec!["lost"], ..Filter::default() };
+    let options = ExplainOptions { filter: filter.clone(), ..ExplainOptions::default() };
+    assert_eq!(
+        steps(&explained_with(with_trace(&files), options).text),
+        ["P1 → acceptors lost 98 times at A2: accept instances 1 to 49, ballot 1.P1"]
+    );
+    let format = PictureFormat::Svg;
+    let options = FlowOptions { filter, is_explained: true, format, events_max: 200, title: String::new() };
+    assert_eq!(flow(with_trace(&files), &options, &mut Heard::default()).1.packets, 98);
 }
 
 #[test]

@@ -25,6 +25,9 @@ const FLIGHT_NS: i128 = 2_000_000_000;
 const DRAIN_NS: i128 = 100_000_000;
 /// The end of a trace is news once the other captures have gone on for this long without its process, ns.
 const END_NS: i128 = 1_000_000_000;
+/// A link counts as cut once this many bursts in a row have not arrived. Packets that a process sends within
+/// [`REORDERING_NS`] are one burst, because they are often lost together.
+const DEAF_BURSTS: u64 = 3;
 /// Beyond these numbers of traces, and of addresses, senders and packets for each, losses go unnoticed.
 const TRACES_MAX: usize = 64;
 const ADDRESSES_MAX: usize = 32;
@@ -44,6 +47,14 @@ pub enum Finding {
     Lost(SentPacket, Option<Owner>, SocketAddr),
     /// A process ends or returns. The number is the horizon at the end of its trace.
     Presence(Event, u64),
+}
+
+/// A trace ends without any of the latest packets that a process has sent to its owner.
+pub struct DeafLink {
+    pub sender: SenderId,
+    /// A node goes by the name of its acceptor.
+    pub receiver: SenderId,
+    pub since_ns: i128,
 }
 
 pub struct Traces {
@@ -89,6 +100,17 @@ struct Link {
     /// The incarnation and sequence number of the first one in the trace.
     first: Option<(u64, u64)>,
     paths: Vec<Flight>,
+    unheard: Option<Unheard>,
+}
+
+/// The packets of any kind that were sent since one last arrived.
+#[derive(Clone, Copy)]
+struct Unheard {
+    /// When the first burst began, and the last one that is counted.
+    first_ns: i128,
+    last_ns: i128,
+    /// At most [`DEAF_BURSTS`].
+    bursts: u64,
 }
 
 /// The packets that are on their way to one address, oldest first.
@@ -168,9 +190,11 @@ impl Traces {
         }
     }
 
-    /// Expects a packet in the trace of each process that receives at its destination.
-    pub fn expect(&mut self, packet: SentPacket, destination: SocketAddr) {
-        let (path, (incarnation, sequence)) = ((SenderId::from(packet.sender), destination), packet.number());
+    /// Expects a packet in the trace of each process that receives at its destination. Its loss is reported
+    /// only if it is described.
+    pub fn expect(&mut self, sighting: &Sighting, outline: &Outline, described: Option<SentPacket>) {
+        let (destination, Outline { sender, sequence, .. }) = (sighting.datagram.destination, *outline);
+        let (path, incarnation) = ((SenderId::from(sender), destination), sender.incarnation);
         if self.traces.is_empty()
             || self.sent.len() == TRACES_MAX * TRACES_MAX && !self.sent.contains_key(&path)
         {
@@ -179,8 +203,30 @@ impl Traces {
         let sent = self.sent.entry(path).or_insert_with(|| SequenceWindow::new(incarnation));
         if sent.see(incarnation, sequence) == Novelty::New {
             let listens = |trace: &&mut Trace| trace.end.is_none() && trace.addresses.contains(&destination);
-            self.traces.iter_mut().filter(listens).for_each(|trace| trace.expect(packet, destination));
+            for trace in self.traces.iter_mut().filter(listens) {
+                trace.count_unheard(outline, sighting.time_ns);
+                described.into_iter().for_each(|packet| trace.expect(packet, destination));
+            }
         }
+    }
+
+    pub fn deaf_links(&self) -> Vec<DeafLink> {
+        let mut deaf = Vec::new();
+        for trace in &self.traces {
+            for (&sender, link) in &trace.links {
+                if let (Some(owner), Some(Unheard { first_ns, last_ns, bursts: DEAF_BURSTS })) =
+                    (trace.owner, link.unheard)
+                    && (first_ns + FLIGHT_NS).max(last_ns + REORDERING_NS) <= trace.mark_ns
+                {
+                    deaf.push(DeafLink {
+                        sender,
+                        receiver: owner.process(Role::Acceptor),
+                        since_ns: first_ns,
+                    });
+                }
+            }
+        }
+        deaf
     }
 
     fn find_ends(&mut self, sighting: &Sighting, horizon: u64, found: &mut Vec<Finding>) {
@@ -266,6 +312,7 @@ impl Trace {
         let Some(link) = link_of(&mut self.links, outline.sender.into()) else { return };
         link.heard.see(number.0, number.1);
         link.first.get_or_insert(number);
+        link.unheard = None;
         if self.owner.is_none() && self.addresses.contains(&destination) {
             link.path(destination, self.last_ns);
         }
@@ -281,6 +328,18 @@ impl Trace {
                 if lacks(&link.heard, &packet) && self.overtaken.len() < AWAITED_MAX {
                     self.overtaken.push_back((self.last_ns, destination, packet));
                 }
+            }
+        }
+    }
+
+    fn count_unheard(&mut self, outline: &Outline, time_ns: i128) {
+        if let Some(link) = link_of(&mut self.links, outline.sender.into())
+            && link.heard.novelty(outline.sender.incarnation, outline.sequence) == Novelty::New
+        {
+            let unheard =
+                link.unheard.get_or_insert(Unheard { first_ns: time_ns, last_ns: time_ns, bursts: 1 });
+            if unheard.bursts < DEAF_BURSTS && time_ns >= unheard.last_ns + REORDERING_NS {
+                (unheard.last_ns, unheard.bursts) = (time_ns, unheard.bursts + 1);
             }
         }
     }
@@ -329,7 +388,7 @@ impl Link {
 }
 
 fn link_of(links: &mut BTreeMap<SenderId, Link>, sender: SenderId) -> Option<&mut Link> {
-    let new = || Link { heard: SequenceWindow::new(0), first: None, paths: Vec::new() };
+    let new = || Link { heard: SequenceWindow::new(0), first: None, paths: Vec::new(), unheard: None };
     (links.len() < SENDERS_MAX || links.contains_key(&sender))
         .then(|| links.entry(sender).or_insert_with(new))
 }

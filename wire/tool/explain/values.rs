@@ -13,8 +13,10 @@ use wire::{Batch, CHECKPOINT, Control, Entry, MemberList};
 const VALUE_WIDTH: usize = 40;
 /// A further value is shown while the text has fewer bytes than this.
 const LIST_WIDTH: usize = 24;
+/// The most bytes that a replica puts before a command.
+pub const ENVELOPE_MAX: usize = 128;
 /// How many bytes of an unfinished value are kept: a replica's envelope, and what is shown after it.
-const HEAD_MAX: usize = 128 + 4 * VALUE_WIDTH;
+const HEAD_MAX: usize = ENVELOPE_MAX + 4 * VALUE_WIDTH;
 
 /// What one or several entries hold. Values are quoted, and anything else is a phrase in brackets.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,7 +27,8 @@ pub struct Contents {
     more: u64,
     /// No value ends here, and `text` has the beginning of the one that goes on.
     is_piece: bool,
-    has_stream: bool,
+    /// It has a part of a client's stream, and not only entries of the log itself.
+    pub has_stream: bool,
     /// A client is in the middle of a stream: the last value goes on, or there are too many to show. The next
     /// entries may share the line, because a line for each would only fill the screen.
     pub is_open: bool,
@@ -46,8 +49,9 @@ impl Contents {
         !self.lists_all || self.shown == 0
     }
 
-    pub fn continues_in(&self, next: &Contents) -> bool {
-        self.is_open && next.has_stream
+    /// Whether it prints as anything. The views that only count read no values.
+    pub fn has_text(&self) -> bool {
+        self.is_cut || !self.text.is_empty()
     }
 
     /// Adds the contents of the entries that follow.
@@ -228,16 +232,29 @@ fn write_started(to: &mut String, start: &ValueStart, length: Option<usize>) {
 
 /// Writes a value that begins with `head`. It has no `length` while it goes on in a later entry.
 fn write_value(to: &mut String, head: &[u8], length: Option<usize>) {
-    let envelope = match envelope(head) {
-        Some(Envelope::Command { at }) => at,
-        Some(Envelope::Tick) => return to.push_str("[note between replicas]"),
-        None => 0,
-    };
-    if !(write_quoted(to, &head[envelope..]) && length == Some(head.len())) {
+    let Some(value) = without_envelope(head) else { return to.push_str("[note between replicas]") };
+    let envelope = head.len() - value.len();
+    if !(write_quoted(to, value) && length == Some(head.len())) {
         to.push('…');
         if let Some(length) = length {
             write!(to, " ({} bytes)", length - envelope).expect("a string takes it");
         }
+    }
+}
+
+/// A text of the user's, as a line would show that value.
+pub fn quoted(value: &[u8]) -> String {
+    let mut text = String::new();
+    write_value(&mut text, value, Some(value.len()));
+    text
+}
+
+/// A value as the user has given it. `None` for a note between replicas.
+pub fn without_envelope(value: &[u8]) -> Option<&[u8]> {
+    match envelope(value) {
+        Some(Envelope::Command { at }) => Some(&value[at..]),
+        Some(Envelope::Tick) => None,
+        None => Some(value),
     }
 }
 

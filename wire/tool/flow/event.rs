@@ -6,7 +6,7 @@ use crate::explain::{Contents, ElectionVerb, Event, Evidence, Instances, Occurre
 use crate::facts::instances;
 use crate::outline::{Outline, Part};
 use crate::sighting::Sighting;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Write};
 use std::net::SocketAddr;
 use std::ops::RangeInclusive;
@@ -45,6 +45,8 @@ pub struct DrawnEvent {
     pub receipts: BTreeMap<SenderId, i128>,
     /// How many of its packets each process has missed.
     pub losses: BTreeMap<SenderId, u64>,
+    /// The verbs of the steps that its packets show.
+    pub verbs: BTreeSet<&'static str>,
     pub notes: Vec<Outcome>,
     /// Comments of traces: why it was refused, or what was dropped before it.
     pub remarks: Vec<String>,
@@ -107,6 +109,7 @@ impl DrawnEvent {
             instances: heapless::Vec::new(),
             receipts: BTreeMap::new(),
             losses: BTreeMap::new(),
+            verbs: BTreeSet::new(),
             notes: Vec::new(),
             remarks: Vec::new(),
         };
@@ -142,6 +145,7 @@ impl DrawnEvent {
 
     /// Notes what the packet has caused.
     pub fn note_steps(&mut self, steps: &[Event], is_explained: bool) {
+        self.verbs.extend(steps.iter().map(|event| event.step.verb()));
         for Event { step, .. } in
             steps.iter().filter(|step| matches!(step.occurrence, Occurrence::First { .. }))
         {
@@ -198,6 +202,7 @@ impl DrawnEvent {
         self.first_ns = self.first_ns.min(later.first_ns);
         self.last_ns = self.last_ns.max(later.last_ns);
         self.count += later.count;
+        self.verbs.extend(&later.verbs);
         self.sequences = *self.sequences.start().min(later.sequences.start())
             ..=*self.sequences.end().max(later.sequences.end());
         if self.label.words != later.label.words {

@@ -17,7 +17,7 @@ const AXIS: f64 = 96.0;
 pub const CHARACTER: f64 = 5.9;
 /// The least width of the notes to the right of the last process, and that of their bold characters, px.
 const RIGHT: f64 = 160.0;
-const NOTE_CHARACTER: f64 = 6.8;
+pub const NOTE_CHARACTER: f64 = 6.8;
 /// The least distance between two packets, and between two labels of one column, px.
 const STEP: f64 = 10.0;
 pub const LABEL_STEP: f64 = 12.0;

@@ -3,8 +3,8 @@
 use super::escape::Escaped;
 use super::event::{DrawnEvent, Outcome, shortened};
 use super::gather::{ArrivalEvidence, Gathered, Participant};
-use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, Row, layout, seconds};
-use crate::explain::ElectionVerb;
+use super::layout::{Arrow, CHARACTER, Diagram, LABEL_STEP, NOTE_CHARACTER, Row, layout, seconds};
+use crate::explain::{Conclusion, ElectionVerb};
 use crate::text::{TextBuffer, short};
 use std::collections::BTreeMap;
 use wire::{Kind, Role};
@@ -19,6 +19,8 @@ const PAGE_HEAD: f64 = 8.0;
 /// The height of the names of the processes, px.
 const NAMES: f64 = 44.0;
 
+/// The height of a line that says what is open at the end, px.
+const ENDING_STEP: f64 = 15.0;
 /// The width of the legend, px.
 const WIDTH_MIN: f64 = 1010.0;
 
@@ -26,7 +28,10 @@ const WIDTH_MIN: f64 = 1010.0;
 pub fn picture(to: &mut TextBuffer, all: &Gathered, title: &str, standalone: bool) {
     let top = if standalone { HEAD } else { PAGE_HEAD };
     let layout = &layout(all, top + NAMES);
-    let (width, height) = (layout.width.max(WIDTH_MIN), layout.height);
+    let ending: Vec<String> = all.conclusions.iter().map(Conclusion::to_string).collect();
+    let longest = ending.iter().map(|line| line.chars().count()).max().unwrap_or(0);
+    let width = layout.width.max(WIDTH_MIN).max(40.0 + NOTE_CHARACTER * longest as f64);
+    let height = layout.height + ENDING_STEP * ending.len() as f64;
     writeln!(
         to,
         r#"<svg xmlns="http://www.w3.org/2000/svg" id="picture" viewBox="0 0 {width:.0} {height:.0}" width="{width:.0}" height="{height:.0}" font-family="DejaVu Sans, Verdana, sans-serif" font-size="10">"#
@@ -67,6 +72,10 @@ pub fn picture(to: &mut TextBuffer, all: &Gathered, title: &str, standalone: boo
     // Labels are drawn over all arrows.
     for (event, row) in all.events.iter().zip(&layout.rows) {
         words(to, layout, event, row);
+    }
+    for (at, line) in ending.iter().enumerate() {
+        let y = layout.height + ENDING_STEP * at as f64 + 4.0;
+        writeln!(to, r#"<text class="ending" x="20" y="{y:.1}">{}</text>"#, Escaped(line));
     }
     // The names are drawn last, because a page keeps them visible while it scrolls.
     names(to, all, layout, top);
@@ -322,9 +331,10 @@ pub fn remarks(all: &Gathered) -> Vec<String> {
         "Solid: the receiver's own trace shows the packet. Crossed out: it was lost. Dashed: inferred from who listens where."
     };
     remarks.push(ways.into());
+    let votes = all.acceptors.map(|count| format!(", which takes {} of {count} votes,", count / 2 + 1));
     remarks.push(format!(
-        "Diamond: a decision, which takes {} votes, or a change of the leader. Thick line: who leads. Dotted: not running, as far as is known. Long gaps are cut short.",
-        all.quorum
+        "Diamond: a decision{} or a change of the leader. Thick line: who leads. Dotted: not running, as far as is known. Long gaps are cut short.",
+        votes.unwrap_or_default()
     ));
     let mut rest = Vec::new();
     if all.together {

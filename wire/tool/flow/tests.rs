@@ -5,7 +5,7 @@ use super::gather::{ArrivalEvidence, Gathered, gather};
 use super::*;
 use crate::capture::Direction;
 use crate::capture::samples::run::{ACCEPTORS, PROPOSERS, SampleRun, small};
-use crate::capture::samples::{Heard, inputs, trace};
+use crate::capture::samples::{Heard, inputs, packet, passage, trace};
 use crate::dump::SenderId;
 use crate::explain::tests::with_trace;
 use wire::Role;
@@ -105,7 +105,8 @@ fn nobody_hears_anything_between_his_last_word_and_his_next_start() {
 
 #[test]
 fn filters_leave_lines_and_receivers_as_they_are() {
-    let filter = Filter { kinds: vec![wire::Kind::Phase2a], since_ns: Some(1_500_000), ..Filter::default() };
+    let filter =
+        Filter { kinds: vec![wire::Kind::Phase2a.name()], since_ns: Some(1_500_000), ..Filter::default() };
     let options = FlowOptions { filter, ..options(PictureFormat::Svg, "") };
     let all = gather(inputs(&[small(3).whole()]), &options, &mut Heard::default());
     assert_eq!((all.processes.len(), all.events.len()), (6, 2), "two 2a come after that time");
@@ -170,6 +171,19 @@ fn a_trace_says_whose_it_is_and_what_happened_and_that_is_drawn() {
         alone.events.iter().any(|event| event.label() == "2a i1 (cut)"),
         "long packets are cut in a trace"
     );
+}
+
+#[test]
+fn the_handshake_with_a_new_sender_gets_no_note_but_any_other_refusal_does() {
+    let remarks = |comment: String| {
+        let mut file = trace("A2", 0);
+        pcapng::packet(&mut file, &passage(Direction::In), &packet(0), 0, &comment);
+        gathered(&[file], 10).events[0].remarks.clone()
+    };
+    let refusal = |questions| format!("refused: {}", wire::Refusal::Unanswered { questions });
+    assert!(remarks(refusal(1)).is_empty());
+    assert_eq!(remarks(format!("a gap; {}", refusal(1))), ["A2: a gap"]);
+    assert!(remarks(refusal(9))[0].starts_with("A2: refused: its sender was asked 9 times"));
 }
 
 #[test]

@@ -43,7 +43,7 @@ pub fn json(stat: &Stat) -> String {
         object.raw("from_ns", retries.from_ns);
         object.raw("lasted_ns", retries.lasted_ns);
     });
-    object.number("quorum", stat.quorum as u64);
+    object.number("quorum", stat.acceptors.unwrap_or(0) as u64 / 2 + 1);
     object.number("instances_chosen", hops.chosen);
     object.number("instances_chosen_without_2a", hops.chosen_unseen);
     object.number("values_chosen", hops.values);

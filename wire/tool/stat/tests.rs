@@ -166,7 +166,15 @@ fn the_tables_stand_under_their_heads() {
     let table: Vec<&str> = text.lines().skip(begin).take_while(|line| !line.starts_with("repeats")).collect();
     let ends: Vec<usize> = table.iter().map(|line| line.chars().count()).collect();
     assert!(ends.windows(2).all(|two| two[0] == two[1]), "{text}");
-    assert!(text.contains("5 values in 5 instances chosen by a majority (of 2)"), "{text}");
+    assert!(text.contains("5 values in 5 instances chosen by a majority (2 of 3)"), "{text}");
+}
+
+#[test]
+fn packets_for_others_are_no_loss_and_no_vote_is_no_majority() {
+    let run = small(5);
+    let healthy = text(&counted(&[run.whole(), run.pcap(1, usize::MAX, |at| at % 5 > 0)]));
+    assert!(healthy.contains("\nlosses: none\n") && !healthy.contains("missing"), "{healthy}");
+    assert!(!text(&counted(&[small(0).whole()])).contains("majority"));
 }
 
 #[test]

@@ -13,7 +13,7 @@ type Cells = Vec<String>;
 
 /// All tables, without those that would be empty.
 pub fn text(stat: &Stat) -> String {
-    let sections = [head, packets, repair, sizes, times, retries, over_time, leaders, gaps];
+    let sections = [head, packets, repair, sizes, times, retries, over_time, leaders, losses, ending];
     let shown = if stat.counts.rows.is_empty() { &sections[..1] } else { &sections };
     let texts = shown.iter().map(|section| section(stat)).filter(|text| !text.is_empty());
     texts.collect::<Vec<_>>().join("\n")
@@ -155,7 +155,9 @@ fn over_time(stat: &Stat) -> String {
     if sealed > 0 && hops.chosen == 0 {
         return text.0 + "values, decisions and their times are unknown, because the packets are sealed\n";
     }
-    let (quorum, cut_votes) = (stat.quorum, stat.counts.sum(|kind| kind == Kind::Phase2b, |row| row.unread));
+    let cut_votes = stat.counts.sum(|kind| kind == Kind::Phase2b, |row| row.unread);
+    let majority =
+        stat.acceptors.map(|all| format!(" by a majority ({} of {all})", all / 2 + 1)).unwrap_or_default();
     let values = match (hops.values, hops.chosen_unseen + sealed + cut_votes) {
         (count, 0) => format!("{} value{}", number(count), plural(count)),
         (0, _) => "an unknown number of values".into(),
@@ -163,7 +165,7 @@ fn over_time(stat: &Stat) -> String {
     };
     writeln!(
         text,
-        "{values} in {} instance{} chosen by a majority (of {quorum}), as far as seen; told decided: below {}",
+        "{values} in {} instance{} chosen{majority}, as far as seen; told decided: below {}",
         number(hops.chosen),
         plural(hops.chosen),
         number(stat.decided_until),
@@ -195,25 +197,25 @@ fn leaders(stat: &Stat) -> String {
     text
 }
 
-fn gaps(stat: &Stat) -> String {
-    // One capture alone shows no loss.
-    let columns = stat.files.len().min(2);
-    let gaps: Vec<_> = stat.counts.gaps().into_iter().filter(|gap| gap.missing + gap.lost > 0).collect();
-    if gaps.is_empty() {
-        return "gaps: none; of no sender does a capture lack a sequence number between the first and the last seen\n".into();
+fn losses(stat: &Stat) -> String {
+    if stat.files.len() == 1 {
+        return "losses: unknown; name the traces of both the senders and the receivers\n".into();
     }
-    let row = |gap: &Gap| {
-        let share = |(part, all): (u64, u64)| format!("{} of {}", number(part), number(all));
+    let row = |gap: Gap| {
         let name = format!("{:<7}{}", gap.sender.to_string(), stat.files[gap.file]);
-        vec![name, share((gap.missing, gap.spanned)), share((gap.lost, gap.expected))]
+        vec![name, format!("{} of {}", number(gap.lost), number(gap.expected))]
     };
-    let rows: Vec<Cells> = gaps.iter().map(row).collect();
-    let heads = ["gaps", "numbers missing", "lost"];
-    let notes = [
-        "missing: what was lost on the way to the capture, and what was not sent there (a sender counts all that it sends)\n",
-        "lost:    what other captures show on its way to an address that this one hears, and this one goes on without\n",
-    ];
-    table(&heads[..=columns], &rows) + &notes[..columns].concat()
+    let rows: Vec<Cells> = stat.counts.gaps().into_iter().filter(|gap| gap.lost > 0).map(row).collect();
+    if rows.is_empty() {
+        return "losses: none\n".into();
+    }
+    table(&["losses", "lost"], &rows)
+        + "lost: what other captures show on its way to an address that this one hears, and this one goes on without\n"
+}
+
+fn ending(stat: &Stat) -> String {
+    let lines: String = stat.conclusions.iter().map(|conclusion| format!("{conclusion}\n")).collect();
+    if lines.is_empty() { lines } else { format!("at the end\n{lines}") }
 }
 
 /// The sums of the columns. Entries and votes do not add up.

@@ -44,8 +44,35 @@ fn an_instance_is_told_with_the_election_that_it_waited_for_and_the_time_of_each
             r#"P2 → acceptors accept instance 1, ballot 2.P2: "apple""#,
             "A1 A3 → learners accepted instance 1, ballot 2.P2",
             r#"decided instance 1, chosen by A1 and A3 (2 of 3): "apple""#,
+            r#"P1 → C1 ack "other" "apple""#,
         ]
     );
+}
+
+#[test]
+fn a_value_is_found_by_its_text_and_followed_to_its_ack_and_each_delivery() {
+    let mut scene = Scene::default();
+    scene.decide(0, &lines_of("pears\napp")).acknowledge(1).report(1, 1).after(2_000_000);
+    scene.decide(1, &lines_of("le\n")).acknowledge(2).report(1, 2).after(2_000_000);
+    scene.decide(2, &lines_of("pear\npear\n")).acknowledge(3).report(2, 3).report(1, 3);
+    let story =
+        assert_tells(&scene, Subject::Text(b"pear"), &["entry 2: in instance 2", "first of 2 values"]);
+    assert_eq!(
+        steps(story.split_once("\n\n").expect("it has a summary").0)[5..],
+        [
+            r#"P1 → C1 ack "pear" "pear""#,
+            "L2 → P1 delivered up to instance 2",
+            "L1 → P1 delivered up to instance 2"
+        ]
+    );
+    assert_tells(
+        &scene,
+        Subject::Text(b"apple"),
+        &["entry 0: in 2 instances, from 0 to 1", "takes 2 entries"],
+    );
+    assert_tells(&scene, Subject::Text(b"pea"), &["entry 0: in instance 0", "first of 3 values"]);
+    assert_tells(&scene, Subject::Text(b"le"), &["nothing about the value \"le\" is in the capture"]);
+    assert_tells(&scene, Subject::Text(b"\x1b[2J"), &[r#"the value "\u{1b}[2J" is"#]);
 }
 
 #[test]
@@ -53,7 +80,7 @@ fn what_the_capture_does_not_show_is_said() {
     let mut scene = Scene::default();
     scene.propose(FIRST, 1, &lines_of("a\n")).vote(1, FIRST, 1..2);
     let gaps = ["submit → 2a: the capture shows no submit", "2a → decision: the capture shows no decision"];
-    assert!(!assert_tells(&scene, Subject::Instance(1), &gaps).contains("decided"));
+    assert!(!assert_tells(&scene, Subject::Instance(1), &gaps).contains(" decided "));
     assert_eq!(
         story_of(scene.run.whole(), Subject::Instance(2)),
         "nothing about instance 2 is in the capture\n"

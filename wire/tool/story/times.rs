@@ -34,7 +34,11 @@ struct Proposal {
 impl StepTimes {
     pub fn note(&mut self, event: &Event, interpreter: &Interpreter, scope: &StoryScope) {
         let (time_ns, sender) = (event.time_ns, event.sender.map_or(0, |sender| sender.id));
-        self.is_about_subject |= event.step.range().is_some() || matches!(event.step, Step::Statement { .. });
+        self.is_about_subject |= match event.step {
+            Step::Delivered { .. } | Step::Lost { .. } => false,
+            Step::Statement { .. } => true,
+            _ => event.step.range().is_some(),
+        };
         match event.step {
             Step::Question { session } => {
                 let entry = (sender, session, 0);
@@ -58,12 +62,14 @@ impl StepTimes {
                     _ => proposal.decided.get_or_insert(time_ns),
                 };
             }
-            Step::Acknowledged { until } => {
-                for entry in scope.entries.range((until.0, until.1, 0)..until) {
+            Step::Acknowledged { client, session, entries, .. } => {
+                for entry in scope.entries.range((client, session, 0)..(client, session, entries.until)) {
                     self.acknowledged.entry(*entry).or_insert(time_ns);
                 }
             }
-            Step::Delivered { until } if scope.instances.last().is_some_and(|last| *last < until) => {
+            Step::Delivered { instances }
+                if scope.instances.last().is_some_and(|last| *last < instances.until) =>
+            {
                 self.delivered.entry(sender).or_insert(time_ns);
             }
             Step::Learn { .. } => self.first_repair = self.first_repair.or(Some(time_ns)),
@@ -88,7 +94,7 @@ impl StepTimes {
         let same = self.proposals.values().filter(|one| match (chosen, subject) {
             (Some(chosen), _) => chosen.entries == one.entries,
             (None, Subject::Instance(_)) => true,
-            (None, Subject::Value { .. }) => one.entries.iter().any(|entry| scope.entries.contains(entry)),
+            (None, _) => one.entries.iter().any(|entry| scope.entries.contains(entry)),
         });
         [
             entries.iter().filter_map(|entry| self.submitted.get(entry)).min().copied(),
@@ -101,7 +107,7 @@ impl StepTimes {
     pub fn write(&self, to: &mut TextBuffer, subject: Subject, scope: &StoryScope) {
         let [submitted, proposed, quorum, acknowledged] = self.steps(subject, scope);
         let names = match subject {
-            Subject::Value { .. } if scope.entries.len() > 1 => {
+            Subject::Text(_) | Subject::Value { .. } if scope.entries.len() > 1 => {
                 ["first submit", "first 2a", "decision of all", "ack of all"]
             }
             _ => ["submit", "2a", "decision", "ack"],

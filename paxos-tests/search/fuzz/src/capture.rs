@@ -88,7 +88,7 @@ fn counted_and_drawn(bytes: &[u8], packets: u64) {
     assert!(balanced(stat::json(&counted).trim_end()));
 
     let traces = || ["A1", "L1"].map(|name| CaptureInput { name: name.into(), ..input(bytes) }).into();
-    let filters = [Filter::default(), Filter { kinds: vec![Kind::Phase2b], ..Filter::default() }];
+    let filters = [Filter::default(), Filter { kinds: vec![Kind::Phase2b.name()], ..Filter::default() }];
     for (format, filter) in [PictureFormat::Svg, PictureFormat::Html].into_iter().zip(filters) {
         let is_explained = bytes.len().is_multiple_of(2);
         let options =
@@ -185,7 +185,7 @@ fn filters(bytes: &[u8]) -> Vec<Filter> {
     let first = u64::from(byte(50) % 16);
     let from = SenderId { role: wire::Role::ALL[packets % 4], id: u16::from(byte(60) % 4) };
     let all = Filter {
-        kinds: vec![kind, Kind::Phase2a, Kind::Phase2b],
+        kinds: vec![kind.name(), "2a", "2b"],
         instances: Some(InstanceFilter { first, last: first + 8 }),
         ballot: Some(BallotId { round: 3, proposer: 1 }),
         from: vec![from],

@@ -21,7 +21,7 @@ fn without_filters_every_packet_passes() {
 
 #[test]
 fn kinds_and_senders_are_alternatives_and_both_must_hold() {
-    let kinds = vec![Kind::Hello, Kind::Nack];
+    let kinds = vec!["hello", "nack"];
     assert_eq!(
         wanted(&Filter { kinds: kinds.clone(), ..Filter::default() }),
         ["L1 hello", "A2 hello", "O258 hello", "A2 nack", "L1 hello", "A2 hello"]
@@ -32,7 +32,7 @@ fn kinds_and_senders_are_alternatives_and_both_must_hold() {
 
 #[test]
 fn a_kind_includes_its_fragments() {
-    let of = |kind| wanted(&Filter { kinds: vec![kind], ..Filter::default() });
+    let of = |kind: Kind| wanted(&Filter { kinds: vec![kind.name()], ..Filter::default() });
     assert_eq!(of(Kind::Submit), ["C1 submit", "C1 submit-fragment"]);
     assert_eq!(of(Kind::SubmitFragment), ["C1 submit-fragment"]);
 }

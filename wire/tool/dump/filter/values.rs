@@ -1,14 +1,16 @@
 //! Parses the values of the filter options, and explains what is wrong with others.
 
 use super::{BallotId, InstanceFilter, SenderId};
+use crate::explain::VERBS;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use wire::Kind;
 
-/// The name of a kind.
-pub fn kind() -> impl TypedValueParser<Value = Kind> {
-    PossibleValuesParser::new(Kind::ALL.map(Kind::name)).map(|name| {
-        let named = Kind::ALL.into_iter().find(|kind| kind.name() == name);
-        named.expect("it is one of the possible values")
+/// The name of a kind of packet, or of a step.
+pub fn kind() -> impl TypedValueParser<Value = &'static str> {
+    let mut names = Vec::from(Kind::ALL.map(Kind::name));
+    names.extend(VERBS.into_iter().filter(|verb| Kind::ALL.iter().all(|kind| kind.name() != *verb)));
+    PossibleValuesParser::new(names.clone()).map(move |name| {
+        *names.iter().find(|known| **known == name).expect("it is one of the possible values")
     })
 }
 

@@ -1,7 +1,7 @@
 //! Requests for instances, and their answers.
 
 use super::{Interpreter, Message, only};
-use crate::explain::event::Receiver;
+use crate::explain::event::{Event, Occurrence, Receiver};
 use crate::explain::step::Step;
 use wire::{Ballot, Batch, Checkpoint, Fetch, Kind, Range, RangeRecord, Role, flags};
 
@@ -33,15 +33,18 @@ impl Interpreter<'_> {
         remark: &str,
     ) {
         let asked: Vec<Range> = RangeRecord::all(ranges).collect();
-        let unwanted = asked.iter().take_while(|range| !self.filter.wants_any(**range)).count();
-        let [instances, rest @ ..] = &asked[unwanted..] else { return };
-        self.report_once((message.origin(), verb, &asked, remark), message.sending, |_| {
-            let remark = match rest.iter().fold(0, |sum: u64, range| sum.saturating_add(range.len())) {
-                0 => remark.to_owned(),
-                more => format!(", and {more} later{remark}"),
-            };
-            message.event(receiver, Step::Request { verb, instances: *instances, remark })
+        let filter = self.filter;
+        let mut steps = (asked.iter().filter(|range| filter.wants_any(**range))).map(|&instances| {
+            message.event(receiver, Step::Request { verb, instances, remark: remark.into() })
         });
+        let Some(first) = steps.next() else { return };
+        self.report_once((message.origin(), verb, &asked, remark), message.sending, |_| first);
+        // The first range stands for the whole request in its retries.
+        if let Some(Event { step: Step::Request { .. }, occurrence: Occurrence::First { .. }, .. }) =
+            self.events.last()
+        {
+            self.events.extend(steps);
+        }
     }
 
     /// A batch for a process that has asked for it.
@@ -49,6 +52,9 @@ impl Interpreter<'_> {
         let is_decided = message.outline.header.flags & flags::DECIDED != 0;
         let batch = self.read_batch(instance, ballot, batch);
         let contents = batch.contents.clone();
+        if is_decided {
+            self.roster.decide(batch.known_entries(), message.sending.time_ns);
+        }
         // An old instance would pass for undecided until the next watermark.
         if !is_decided || self.log.holds(instance) {
             self.log.propose(instance, ballot, batch);

@@ -83,6 +83,7 @@ impl Interpreter<'_> {
         }
         let Sending { time_ns, sequence, .. } = message.sending;
         self.log.leader = Leadership { ballot, sequence, heard_ns: time_ns, ..Leadership::default() };
+        self.roster.forget_questions();
         let mut text = TextBuffer(format!("ballot {ballot}"));
         if !former.is_zero() && former.proposer() != ballot.proposer() {
             write!(text, ", in place of P{}", former.proposer());

@@ -32,11 +32,11 @@ impl Interpreter<'_> {
         // Without the key, the packets in a bundle would seem to be missing. Only unicast has bundles.
         if let Some(outline) = sighting.outline
             && (!sighting.part.lacks_key() || sighting.datagram.destination.ip().is_multicast())
-            && (sighting.wanted
-                || self.events.iter().any(|event| !event.is_hidden && event.receiver.is_some()))
-            && let Some(packet) = self.describe(sighting, &outline)
         {
-            self.traces.expect(packet, sighting.datagram.destination);
+            let is_wanted = sighting.wanted
+                || self.events.iter().any(|event| !event.is_hidden && event.receiver.is_some());
+            let packet = is_wanted.then(|| self.describe(sighting, &outline)).flatten();
+            self.traces.expect(sighting, &outline, packet);
         }
         for finding in found {
             match finding {
@@ -57,6 +57,12 @@ impl Interpreter<'_> {
 
     /// Like an election, the end of a process concerns all instances that are not decided yet.
     fn report_presence(&mut self, event: Event, horizon: u64) {
+        if let (Step::TraceEnd { is_node }, Some(process)) = (&event.step, event.sender) {
+            self.roster.end_trace(process);
+            if *is_node {
+                self.roster.end_trace(SenderId { role: Role::Proposer, ..process });
+            }
+        }
         let filter = self.filter;
         if filter.wants_time(event.time_ns)
             && filter.instances.is_none_or(|wanted| wanted.last >= horizon)

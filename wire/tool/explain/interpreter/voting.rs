@@ -3,7 +3,7 @@
 use super::{Interpreter, Message, only, owner};
 use crate::dump::SenderId;
 use crate::explain::event::{Event, Receiver};
-use crate::explain::log::{VoteEffect, Votes};
+use crate::explain::log::{SeenBatch, VoteEffect, Votes};
 use crate::explain::step::{Decision, Evidence, Step};
 use wire::{Ballot, Batch, Kind, Phase2b, Range, RangeRecord, Role};
 use zerocopy::byteorder::big_endian::U64;
@@ -68,6 +68,8 @@ impl Interpreter<'_> {
     }
 
     fn decide(&mut self, message: &Message, Decision { instance, ballot, evidence }: Decision) {
+        let entries = self.log.batch(instance, ballot).and_then(SeenBatch::known_entries);
+        self.roster.decide(entries, message.sending.time_ns);
         let is_wanted = match &evidence {
             Evidence::Votes { majority, .. } => self.wants(
                 message,
