@@ -48,13 +48,13 @@ impl<'a> TextSearch<'a> {
             self.place(id, instance);
         }
         let fresh = ValueHead { first_entry: entry.number, bytes: Vec::new() };
-        // Without the entry before it, the first value may be only the end of one.
+        // Without the entry before it, the first value may be only the end of one. It is compared all the same,
+        // because a line shows it too.
         let mut head = self.starts.get(&id).cloned().or((entry.number == 0).then(|| fresh.clone()));
         for (at, value) in entry.values().enumerate() {
-            if let Some(mut head) = head.replace(fresh.clone()) {
-                self.extend(&mut head, value);
-                self.compare(&head, id, at);
-            }
+            let mut head = head.replace(fresh.clone()).unwrap_or_else(|| fresh.clone());
+            self.extend(&mut head, value);
+            self.compare(&head, id, at);
         }
         let (rest, next) = (&entry.bytes()[entry.whole()..], (id.0, id.1, id.2 + 1));
         if let Some(mut head) = head.filter(|_| self.starts.get(&next).is_none()) {

@@ -71,6 +71,8 @@ fn a_value_is_found_by_its_text_and_followed_to_its_ack_and_each_delivery() {
         &["entry 0: in 2 instances, from 0 to 1", "takes 2 entries"],
     );
     assert_tells(&scene, Subject::Text(b"pea"), &["entry 0: in instance 0", "first of 3 values"]);
+    let late = story_of(scene.run.pcap(0, usize::MAX, |at| at >= 12), Subject::Text(b"pear"));
+    assert!(late.contains("first of 2 values"), "the capture lacks the entry before: {late}");
     assert_tells(&scene, Subject::Text(b"le"), &["nothing about the value \"le\" is in the capture"]);
     assert_tells(&scene, Subject::Text(b"\x1b[2J"), &[r#"the value "\u{1b}[2J" is"#]);
 }
