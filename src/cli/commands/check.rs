@@ -3,7 +3,6 @@
 use super::error::{CommandError, ExitStatus};
 use super::{complain, load, print};
 use crate::finding::Severity;
-use paxos_core::text::bytes;
 use paxos_engine::conf::Conf;
 use paxos_engine::disk::files;
 use paxos_engine::heap;

@@ -254,7 +254,7 @@ fn the_size_takes_old_points_first_and_then_the_kept_log() {
     let mut archive = keeping(with_fulls(&DAILY, 45), 1000);
     let mut cut = |share: u64| {
         let retention = Retention { age: u64::MAX, bytes: archive.bytes() * share / 100, log_from: 0 };
-        let log_from = archive.expiry(retention, (Timestamp(0), STEP), Some(&[])).log_from;
+        let log_from = archive.expiry(retention, (Timestamp(0), STEP), Some((&[], archive.keep))).log_from;
         let [expired, _] = expiring(&mut archive, retention, 0, &["a"]);
         (expired, log_from)
     };
