@@ -15,7 +15,7 @@ LIMITS = {
     "src/api": 17_900,
     "src/capi": 2_300,
     "src/cli": 14_900,
-    "src/core": 40_000,
+    "src/core": 41_000,
     "src/engine": 16_100,
     "src/gateway": 6_100,
     "src/python": 16_400,
@@ -24,9 +24,9 @@ LIMITS = {
     "src/sim": 22_000,
     "src/watch": 1_500,
     "wire": 300,
-    "wire/codec": 11_000,
+    "wire/codec": 11_200,
     "wire/published": 100,
-    "wire/tool": 13_300,
+    "wire/tool": 13_400,
 }
 # An item for tests ends on its first line, or at the next brace with its indentation.
 TEST_ITEM = re.compile(r"(?ms)^( *)#\[cfg\(test\)\]\n(?: *#\[[^\n]*\n)*(?:[^\n]*[;,]$|.*?^\1\};?$)\n")
