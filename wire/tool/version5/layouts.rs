@@ -10,7 +10,7 @@ fn former_lengths(kind: Kind) -> &'static [(&'static str, usize)] {
         Kind::Submit => &[("session", 0), ("number", 8), ("ends", 0)],
         Kind::Ack => &[("former_values", 0)],
         Kind::Phase2a | Kind::Repair => &[("ends", 0)],
-        Kind::Join => &[("remembers", 0), ("holds", 0), ("reserved", 0)],
+        Kind::Join => &[("remembers", 0), ("holds", 0), ("has_lost", 0), ("reserved", 0)],
         Kind::NewLog => &[("recovered_until", 0)],
         Kind::ProcessStatus => &[
             ("unheard_ms", 0),

@@ -29,6 +29,7 @@
 //! | [`membership`] | which acceptors may vote, after one has lost its memory |
 //! | [`memory`] | what an acceptor knows again after a restart |
 //! | [`migration`] | the next step of `paxos migrate` |
+//! | [`only_copy`] | which values no saved state holds |
 //! | [`output`] | where the values lie until a learner has printed them |
 //! | [`persist`] | nothing leaves before what it says is durable |
 //! | [`phase1`] | which batch a new leader must propose |
