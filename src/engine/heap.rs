@@ -51,6 +51,13 @@ pub fn most() -> usize {
     limits.fold(memory::total(), u64::min) as usize
 }
 
+/// The bytes that `ulimit -d` allows.
+pub(crate) fn data_limit() -> usize {
+    rustix::process::getrlimit(rustix::process::Resource::Data)
+        .current
+        .map_or(usize::MAX, |bytes| bytes as usize)
+}
+
 /// Measures how much more memory this process can get. Measuring does not allocate.
 pub struct MemoryGauge {
     /// `/proc/meminfo`, unless it is hidden, as by `ProcSubset=pid` of systemd.

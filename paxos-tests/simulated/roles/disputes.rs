@@ -37,6 +37,17 @@ fn only_the_oldest_state_answers_and_no_replica_ends() {
 }
 
 #[test]
+fn a_replica_that_yields_saves_nothing_although_the_log_grows() {
+    check(0, |seed| {
+        format!(
+            "checkpoints every 16 instances; acceptors keep 50 KiB; {}; client 21 submits 300 values of 1200 bytes; \
+             pass 3s; {ANSWER}",
+            dispute(seed, &[0, 1])
+        )
+    });
+}
+
+#[test]
 fn the_next_replica_soon_answers_when_the_oldest_dies() {
     check(0, |seed| {
         format!(

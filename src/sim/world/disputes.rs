@@ -85,9 +85,9 @@ impl World {
     }
 
     /// The exception to invariant 38: a rollback must undo the work of a replica that yields.
-    pub(super) fn check_last_save(&self, process: &Process, replica: &ReplicaHost) {
+    pub(super) fn check_save(&self, process: &Process, replica: &ReplicaHost) {
         let rival = self.rival(process, replica).filter(|_| self.now >= replica.deploy.started + KNOWN_AFTER);
-        assert!(rival.is_none(), "replica {} closes, and saves a state that has lost a dispute", replica.id);
+        assert!(rival.is_none(), "replica {} saves a state that has lost a dispute", replica.id);
     }
 
     /// The id of the oldest replica, if it has another state than this one, and no majority is against it.
