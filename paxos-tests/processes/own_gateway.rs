@@ -47,6 +47,7 @@ fn one_gateway_takes_values_commands_and_queries_and_reloads_its_tokens() {
             },
         );
     let tokens = cluster.write("tokens", format!("read {TOKEN}\nwrite {TOKEN}\n"));
+    std::fs::set_permissions(&tokens, std::os::unix::fs::PermissionsExt::from_mode(0o600)).unwrap();
     let config = Config::load(cluster.conf()).unwrap();
     let server = Gateway::new().values(&config).calls(calls).tokens(tokens).start(ANY_PORT).unwrap();
     let ask = |request, body| http(server.address(), request, body);

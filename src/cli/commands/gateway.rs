@@ -40,6 +40,9 @@ pub struct GatewayArgs {
 #[derive(Args, Debug)]
 pub struct GuardArgs {
     /// Require tokens from this file, whose lines are `read TOKEN` or `write TOKEN`; it is reread when it changes
+    ///
+    /// Without tokens, the gateway of a cluster with a key serves only root and its own user. With `none` it
+    /// serves every user of this host.
     #[arg(long, value_name = "FILE")]
     tokens: Option<PathBuf>,
     /// Serve TLS with this chain of certificates, in PEM format; it is reread when it changes
@@ -49,7 +52,7 @@ pub struct GuardArgs {
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
     /// Without tokens, also accept this name in the Host header, as a proxy sends it; may be repeated
-    #[arg(long, value_name = "NAME", conflicts_with = "tokens")]
+    #[arg(long, value_name = "NAME")]
     allow_host: Vec<String>,
     /// Let the pages of this origin use the gateway, as in `https://app.example`; may be repeated
     #[arg(long, value_name = "ORIGIN")]

@@ -44,10 +44,12 @@ def serve(
 
     A Service gets its commands and queries as JSON, and any other state machine its commands as bytes. An
     address beyond loopback needs a file of `tokens`. `tls` names the files of the certificates and the key.
+    Without tokens, a cluster with a key serves only root and this user. With tokens="none" it serves every
+    user of this host.
 
-    SIGTERM first closes the server and saves the state. With `tokens` or `tls`, SIGHUP reloads the server.
-    That needs a call from the main thread. A program that has its own handlers keeps them, and calls close()
-    and reload() itself.
+    SIGTERM first closes the server, saves the state, and closes the node. With `tokens` or `tls`, SIGHUP
+    reloads the server. That needs a call from the main thread. A program that has its own handlers keeps
+    them, and calls close() and reload() itself.
     """
     replica = service.replica if isinstance(service, Service) else service
     if not isinstance(replica, Replica):
