@@ -65,7 +65,7 @@ pub fn nodes(count: u16, is_unicast: bool, more: &str) -> Cluster {
 
 fn sealed(count: u16, is_unicast: bool) -> Cluster {
     let cluster = nodes(count, is_unicast, "key key\n");
-    paxos_cli::keygen::create(&cluster.conf().with_file_name("key"), None).unwrap();
+    paxos_engine::keygen::create(&cluster.conf().with_file_name("key"), None).unwrap();
     cluster
 }
 
@@ -268,7 +268,7 @@ fn a_node_reloads_the_keys_of_its_state_transfers() {
     let replica = node.replica(Counter::default()).unwrap();
     assert_eq!(count(&replica), 1);
     fs::remove_file(&key).unwrap();
-    paxos_cli::keygen::create(&key, None).unwrap();
+    paxos_engine::keygen::create(&key, None).unwrap();
     node.reload_keys().unwrap();
     let ended = cluster.run(&["backup"], cluster.conf(), &[backup.to_str().unwrap()], Stdio::null()).ends();
     assert!(

@@ -5,10 +5,10 @@
 //! stable API.
 
 pub mod bench;
+mod cipher;
 pub mod commands;
 pub mod doctor;
 pub mod finding;
-pub mod keygen;
 pub mod points;
 pub mod watch;
 

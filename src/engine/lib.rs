@@ -9,6 +9,7 @@ pub mod conf;
 pub mod disk;
 mod event_loop;
 pub mod heap;
+pub mod keygen;
 pub mod logging;
 pub mod members;
 pub mod net;

@@ -120,7 +120,7 @@ impl Client {
         let make = |setup| HostedRole::Client(Box::new(new(setup)));
         let reactor = state.running()?;
         reactor
-            .add(&reactor.home_of_guest(&config.0, Some(HEAD)), Role::Client, make)
+            .add(&reactor.home_of_guest(&config.0.anchored(), Some(HEAD)), Role::Client, make)
             .map_err(Failure::of_start)?;
         let end = Arc::clone(&state.client.insert(ClientSlot::default()).end);
         hub.turn(state);

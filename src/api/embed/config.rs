@@ -79,9 +79,12 @@ impl Config {
 
     /// A cluster of only node 1, on the UDP ports 7000 and 7001 of 127.0.0.1. For a second one on the
     /// same host, give [`Config::builder`] another port.
+    ///
+    /// A new node draws a key into its directory, which keeps the host's other users out. The programs of its
+    /// own user find a copy in `~/.local/state/paxos`, or below `/tmp` if that user has no home.
     pub fn single_node() -> Config {
         let builder = Config::builder().cluster("single-node").node(1, "127.0.0.1");
-        builder.build().expect("the settings are constant and valid")
+        Config(builder.build().expect("the settings are constant and valid").0.into_single_node())
     }
 }
 
@@ -95,7 +98,7 @@ impl FromStr for Config {
 
 impl fmt::Display for Config {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.0.text())
+        f.write_str(&self.0.anchored().text())
     }
 }
 
@@ -319,7 +322,7 @@ mod tests {
         let built = nodes(&["a"]).key("keys/a").set("suspect", "2s").set("mtu", 9000).build().unwrap();
         assert_eq!((built.0.suspect.as_secs(), built.0.key_file()), (2, Some("keys/a".into())));
         for config in [built, Config::single_node()] {
-            assert_eq!(config.to_string().parse::<Config>().unwrap().0, config.0);
+            assert_eq!(config.to_string().parse::<Config>().unwrap().0, config.0.anchored());
         }
         let error = Config::parse("clients 239.0.0.1 x").unwrap_err().to_string();
         assert!(error.starts_with("configuration:1:19: "), "{error}");

@@ -11,7 +11,9 @@ use super::learner::Subscription;
 use super::transfer::SharedSecrets;
 use super::{Client, Config, Error, Failure, FailureKind, Learner, Position, Replica, StateMachine, lock};
 use paxos_engine::conf::Conf;
+use paxos_engine::conf::single_node::SingleNode;
 use paxos_engine::disk::storage::Unopened;
+use paxos_engine::logging as log;
 use paxos_engine::reactor::{Reactor, ReactorOwner};
 use std::fmt;
 use std::path::{self, Path, PathBuf};
@@ -78,8 +80,11 @@ impl Node {
     /// As [`Node::open`].
     pub fn try_open(config: &Config, id: u16, directory: impl AsRef<Path>) -> Result<Node, Failure> {
         // The program may change its working directory.
-        let (config, directory) = (&Config(config.0.anchored()), directory.as_ref());
-        let (conf, directory) = (&config.0, &path::absolute(directory).unwrap_or_else(|_| directory.into()));
+        let directory = directory.as_ref();
+        let directory = &path::absolute(directory).unwrap_or_else(|_| directory.into());
+        let single = SingleNode::of(&config.0, id, directory);
+        let config = &Config(single.as_ref().map_or(&config.0, |single| &single.conf).anchored());
+        let conf = &config.0;
         if !conf.is_acceptor(id) {
             let ids: Vec<_> = conf.acceptor_ids.iter().map(u16::to_string).collect();
             let sentence = format!(
@@ -91,11 +96,23 @@ impl Node {
         }
         let mut reactor = Reactor::open(id, ReactorOwner::Embedder).map_err(Failure::of_start)?;
         let own = directory.to_path_buf();
-        let data = move |conf: &Conf| (conf.data.is_some() || !conf.has_line("data")).then(|| own.clone());
+        let data = move |conf: &Conf| conf.data.is_some().then(|| own.clone());
         let start = reactor.recover(conf, Box::new(data)).map_err(|Unopened { sentence, for_good }| {
             Failure::new(if for_good { FailureKind::Configuration } else { FailureKind::Storage }, sentence)
         })?;
+        single.iter().try_for_each(SingleNode::provide_key).map_err(|error| {
+            let sentence = format!("{}: cannot store the node's key: {error}", directory.display());
+            Failure::new(FailureKind::Storage, sentence)
+        })?;
         reactor.start_members(start).map_err(Failure::of_start)?;
+        if let Err(error) = single.iter().try_for_each(SingleNode::publish) {
+            log::info!(
+                target: "paxos",
+                "the node cannot leave its key for other programs of this user ({error}), so they must load \
+                 their configuration from {}",
+                directory.display()
+            );
+        }
         let hub = ProcessBound::new(HubOwner::start(&format!("node {id}"), reactor)?);
         Ok(Node { hub, config: config.clone(), id, directory: directory.into(), secrets: Mutex::default() })
     }

@@ -4,12 +4,12 @@ mod successor;
 
 use super::error::CommandError;
 use super::{complain, print};
-use crate::keygen;
 use clap::Args;
 use paxos_broadcast::{Config, ConfigBuilder};
 use paxos_engine::clock;
 use paxos_engine::conf::ACCEPTORS_MAX;
 use paxos_engine::conf::members::{is_loopback, read_host, refuse_broadcast};
+use paxos_engine::keygen;
 use paxos_engine::net::learner_ports::LEARNER_PORTS;
 use std::fs;
 use std::io::{self, Write};

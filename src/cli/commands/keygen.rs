@@ -2,8 +2,8 @@
 
 use super::complain;
 use super::error::CommandError;
-use crate::keygen;
 use clap::Args;
+use paxos_engine::keygen;
 use std::path::PathBuf;
 use std::process::ExitCode;
 

@@ -52,9 +52,11 @@ impl Conf {
         if let Some(key) = self.key_file() {
             let base = path::absolute(self.key_directory().join("."))?;
             let key = path::absolute(key)?;
-            let forms = [Some(&*key), key.strip_prefix(&base).ok()];
-            conf.key = Some(forms.into_iter().flatten().find_map(as_word).unwrap_or("paxos.key").into());
             let is_elsewhere = base != path::absolute(directory)?;
+            let relative = key.strip_prefix(&base).ok();
+            // A key within the directory moves with it.
+            let forms = [relative.filter(|_| !is_elsewhere), Some(&*key), relative];
+            conf.key = Some(forms.into_iter().flatten().find_map(as_word).unwrap_or("paxos.key").into());
             let base = base.to_str().filter(|base| is_elsewhere && !base.contains(['\n', '\r']));
             text.extend(base.map(|base| format!("{KEY_NOTE}{base}\n")));
         }

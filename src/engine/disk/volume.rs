@@ -55,6 +55,11 @@ impl DataVolume {
         }
     }
 
+    /// Whether a marker tells of an earlier start with this directory.
+    pub fn is_recorded(&self) -> bool {
+        !VolumeMarker::find(&self.stems).is_empty()
+    }
+
     /// Call this before anything is created in the directory. It changes nothing.
     pub fn check(&self) -> Result<(), AbsentVolume> {
         self.examine(!history::logs(&self.data).is_empty()).map(drop)

@@ -82,7 +82,7 @@ impl Subscription {
         }
         let reactor = state.running()?;
         let make = |setup| HostedRole::Learner(Some(Box::new(Learner::new(setup, ValueFormat::List, from))));
-        let config = Config(reactor.home_of_guest(&config.0, from));
+        let config = Config(reactor.home_of_guest(&config.0.anchored(), from));
         reactor.add(&config.0, Role::Learner, make).map_err(Failure::of_start)?;
         let role = reactor.take_learner();
         state.learner = Some(LearnerSlot::new(bell.clone()));

@@ -1,6 +1,6 @@
 //! Creates keys: 32 random bytes from the system, in a file that only its owner may read.
 
-use paxos_engine::clock;
+use crate::clock;
 use std::fs::OpenOptions;
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
