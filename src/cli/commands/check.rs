@@ -30,8 +30,10 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     if interface::find(&conf.interface, conf.ip_version()).is_ok_and(|via| !via.loopback) {
         group_costs(&conf).iter().for_each(|what| complain(&format!("{place}: warning: {what}")));
     }
-    // Without a `data` line a node is durable, too.
-    if let Some(problem) = conf.key_problem().filter(|_| conf.data.is_some() || !conf.has_line("data")) {
+    if let Some((what, remedy)) = crate::cipher::slowness(&conf, crate::cipher::is_accelerated()) {
+        complain(&format!("{place}: warning: {what}; {remedy}"));
+    }
+    if let Some(problem) = conf.key_problem().filter(|_| conf.data.is_some()) {
         complain(&format!("{place}: warning: {problem}"));
     }
     let problems: Vec<String> = problems.into_iter().map(|what| format!("{place}: {what}")).collect();

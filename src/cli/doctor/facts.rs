@@ -17,6 +17,8 @@ pub struct Facts {
     pub sending: SendMode,
     /// Whether the kernel delivers runs of packets as one.
     pub gro: bool,
+    /// Whether the cipher can use the processor's AES instructions.
+    pub has_fast_cipher: bool,
     /// Runs that arrived as one datagram.
     pub coalesced: u64,
     /// Effective `net.ipv4.conf.*.rp_filter` of the interface: 0 off, 1 strict, 2 loose.

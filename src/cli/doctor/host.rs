@@ -25,6 +25,7 @@ pub fn facts(conf: &Conf, via: &Interface, own: &UdpSocket) -> Facts {
         send: buffer(conf.buffer, sockets::send_space(own), "net.core.wmem_max"),
         sending: BatchSender::new(own).mode(),
         gro: sockets::coalesces(own),
+        has_fast_cipher: crate::cipher::is_accelerated(),
         coalesced: 0,
         reverse_path: reverse_path(via),
         reverse_path_drops: None,

@@ -14,6 +14,7 @@ pub const KINDS: &[(&str, &str)] = &[
     ("receive-drops", "The doctor's own receive buffers overflowed."),
     ("segmentation-off", "The kernel cannot send several packets at once (GSO)."),
     ("coalescing-off", "The kernel cannot receive several packets at once (GRO)."),
+    ("slow-cipher", "The cluster has a key, and the processor lacks AES or AVX."),
     ("reverse-path", "`rp_filter` drops packets."),
     ("cannot-send", "A firewall rule, a missing route or a failed interface blocks sending."),
     (

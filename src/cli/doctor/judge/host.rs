@@ -133,6 +133,9 @@ fn buffers(facts: &Facts, findings: &mut Findings) {
 }
 
 fn speed(facts: &Facts, findings: &mut Findings) {
+    if let Some((message, advice)) = crate::cipher::slowness(&facts.conf, facts.has_fast_cipher) {
+        findings.warning("slow-cipher", message, advice);
+    }
     if facts.sending != SendMode::Gso {
         let name = &facts.link.name;
         findings.warning(

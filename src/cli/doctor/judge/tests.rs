@@ -164,6 +164,7 @@ fn facts(conf: &Conf, host: usize) -> Facts {
         send: buffer("net.core.wmem_max"),
         sending: SendMode::Gso,
         gro: true,
+        has_fast_cipher: true,
         coalesced: 1,
         reverse_path: Some(0),
         reverse_path_drops: Some(0),

@@ -38,6 +38,7 @@ fn facts() -> Facts {
         send: buffer,
         sending: SendMode::Gso,
         gro: true,
+        has_fast_cipher: true,
         coalesced: 0,
         reverse_path: None,
         reverse_path_drops: None,

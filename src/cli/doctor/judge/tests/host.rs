@@ -25,6 +25,11 @@ fn each_fault_of_the_host_is_named() {
     check("receive-drops", &|facts| facts.drops = 3);
     check("segmentation-off", &|facts| facts.sending = SendMode::Mmsg);
     check("coalescing-off", &|facts| facts.gro = false);
+    let slow =
+        check("slow-cipher", &|facts| (facts.has_fast_cipher, facts.conf.key) = (false, Some("k".into())));
+    assert!(slow.severity == Severity::Warning && slow.advice.contains("virtual machine"));
+    let keyless = Facts { has_fast_cipher: false, ..facts(&world.conf, 0) };
+    assert!(findings(&keyless, &survey).is_empty());
     check("no-querier", &|facts| facts.querier = Querier::Silent);
     let filtered = check("no-querier", &|facts| facts.querier = Querier::Filtered);
     assert!(filtered.message.contains("firewall drops IGMP") && filtered.advice.contains("-p igmp"));
