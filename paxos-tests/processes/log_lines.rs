@@ -1,6 +1,7 @@
 //! What a process writes to stderr. A datagram socket shows where each write ends.
 
-use crate::cluster::{Cluster, Proc, until};
+use crate::cluster::process::first_line;
+use crate::cluster::{Cluster, PATIENCE, Proc, until};
 use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
@@ -44,6 +45,30 @@ fn a_client_whose_stderr_nobody_reads_submits_its_values_and_exits() {
     client.args(["client", "1"]).arg(cluster.conf()).stderr(OwnedFd::from(stderr));
     let mut client = client.stdin(File::open(cluster.write("values", "one\n")).unwrap()).spawn().unwrap();
     assert!(until(|| client.try_wait().unwrap().ok_or("the client hangs".into())).success());
+}
+
+#[test]
+fn a_full_stderr_that_does_not_block_loses_no_message() {
+    let cluster = Cluster::new();
+    let (_acceptors, _proposers) = cluster.servers();
+    let (ours, stderr) = UnixDatagram::pair().unwrap();
+    stderr.set_nonblocking(true).unwrap();
+    while stderr.send(b"an earlier message").is_ok() {}
+    assert!(cluster.client(1, "one\n", &[]).ends().code == Some(0));
+    let mut learner = Command::new(env!("CARGO_BIN_EXE_tested-paxos"));
+    learner.args(["learner", "1"]).arg(cluster.conf()).stderr(OwnedFd::from(stderr));
+    let mut learner = learner.stdout(Stdio::piped()).spawn().unwrap();
+    // It has logged its start before it prints a value.
+    let value = first_line(learner.stdout.as_mut().unwrap());
+    ours.set_read_timeout(Some(PATIENCE)).unwrap();
+    let mut buffer = [0; 4096];
+    let mut writes = std::iter::from_fn(|| {
+        let length = ours.recv(&mut buffer).ok()?;
+        Some(String::from_utf8_lossy(&buffer[..length]).into_owned())
+    });
+    let has_start = writes.any(|write| write.contains("started learner 1"));
+    learner.kill().and_then(|()| learner.wait()).unwrap();
+    assert!(value == b"one\n" && has_start);
 }
 
 #[test]
