@@ -136,6 +136,19 @@ def test_sigterm_saves_so_that_the_next_release_applies_no_answered_command_agai
         assert process.wait(LONG) == -signal.SIGTERM
 
 
+def test_sigterm_closes_the_node_so_that_no_peer_takes_it_for_lost(program):
+    process = program("""
+        import logging, signal, sys
+        logging.basicConfig(level=logging.INFO, stream=sys.stdout)
+        replica = paxos.Node(conf, 1, "node").replica(Counter())
+        replica.wait_ready(LONG)
+        paxos.serve(replica, "127.0.0.1:0")
+        signal.raise_signal(signal.SIGTERM)
+    """)
+    said, _ = process.communicate(timeout=LONG)
+    assert process.returncode == -signal.SIGTERM and "proposer 1 stopped" in said, said
+
+
 def test_a_refused_retry_leaves_the_first_try_in_doubt():
     unknown = (504, "outcome-unknown")
     problems = [unknown, (401, "unauthorized"), unknown, (410, "key-too-old"), unknown, (422, "rejected")]

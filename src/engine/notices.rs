@@ -113,11 +113,18 @@ mod tests {
     }
 
     #[test]
+    fn copying_a_restored_log_is_no_warning() {
+        let how = MembershipOrigin::Joined { blind_until: 9, is_restored: true };
+        let (mut log, joined) = (NoticeLog::new(true), Notice::Member { log_id: 1, life: 1, how });
+        assert_eq!([log.level(joined), log.level(Notice::Sees { until: 9 })], [Level::Info; 2]);
+    }
+
+    #[test]
     fn only_a_disk_that_should_remember_makes_joining_a_warning() {
         let joined = |blind_until| Notice::Member {
             log_id: 1,
             life: 1,
-            how: MembershipOrigin::Joined { blind_until },
+            how: MembershipOrigin::Joined { blind_until, is_restored: false },
         };
         assert_eq!(NoticeLog::new(false).level(joined(7)), Level::Info);
         let mut log = NoticeLog::new(true);

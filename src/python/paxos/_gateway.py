@@ -25,7 +25,8 @@ if TYPE_CHECKING:
     from typing_extensions import Self
 
 SAVE_TIME = 10.0
-"""After SIGTERM, the process waits for so many seconds at most until its replicas have saved."""
+"""After SIGTERM, the process waits for so many seconds at most until its replicas have saved, and one
+more at most until its nodes have closed."""
 
 _running: set[Server] = set()
 """Keeps a server alive whose caller does not keep it."""
@@ -124,7 +125,8 @@ def _handle_signal(number: int, _: object) -> None:
 
 
 def _save_and_end(number: int) -> None:
-    """Saves early, so that the next release applies no answered command again."""
+    """Saves early, so that the next release applies no answered command again. Then closes the node, which
+    hands the lead over."""
     replicas = [handle for handle in _lifetime.handles() if isinstance(handle, Replica)]
     for replica in replicas:
         if replica._adapter.is_held_here():  # The signal has interrupted a read, whose lock a snapshot needs.
@@ -136,6 +138,7 @@ def _save_and_end(number: int) -> None:
             saves.append(replica._inner.save_early())
     for save in saves:
         wait(save, deadline)
+    _lifetime.leave_cluster(max(deadline, deadline_after(1)))
     signal.raise_signal(number)
     os._exit(128 + number)  # The first process of a container ignores a signal that has no handler.
 

@@ -141,9 +141,15 @@ impl Peers {
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {
                 (log::Level::Debug, "no replica accepts TCP connections there".into())
             }
-            // Replicas of other services are no cause for alarm.
-            Err(error) if error.kind() == ErrorKind::InvalidInput => (log::Level::Info, error.to_string()),
-            Err(error) if error.kind() == ErrorKind::ResourceBusy => (log::Level::Info, error.to_string()),
+            // It is no cause for alarm if a peer runs another service, is busy, or still lacks the state too.
+            Err(error)
+                if matches!(
+                    error.kind(),
+                    ErrorKind::InvalidInput | ErrorKind::ResourceBusy | ErrorKind::NotFound
+                ) =>
+            {
+                (log::Level::Info, error.to_string())
+            }
             Err(error) => (log::Level::Warn, error.to_string()),
         };
         if result.is_err() && self.refusals.get(&peer) != Some(&reason) {

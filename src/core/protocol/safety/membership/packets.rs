@@ -161,7 +161,7 @@ impl AcceptorState {
                     || is_free && self.membership.changes_sides(packet, body, members)
                 {
                     let blind_until = self.blind_until();
-                    let joined = MembershipOrigin::Joined { blind_until };
+                    let joined = MembershipOrigin::Joined { blind_until, is_restored: true };
                     self.become_member(if blind_until > 0 { joined } else { MembershipOrigin::Founded }, out)
                 } else {
                     MembershipChange::None
@@ -203,7 +203,7 @@ impl AcceptorState {
             Some(NewMember::Anew { fence }) => {
                 self.promise_fence(fence.max(self.promised()), out);
                 let blind_until = self.blind_until();
-                self.become_member(MembershipOrigin::Joined { blind_until }, out)
+                self.become_member(MembershipOrigin::Joined { blind_until, is_restored: false }, out)
             }
             Some(NewMember::Resumed) => {
                 self.vote_again();
