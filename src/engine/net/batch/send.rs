@@ -255,8 +255,15 @@ impl BatchSender {
         self.unmentioned += packets;
         if self.complaint.is_none_or(|at| at.elapsed() >= COMPLAINT_INTERVAL) {
             let packets = mem::take(&mut self.unmentioned);
+            let cause = match error.raw_os_error() {
+                Some(libc::EPERM) => {
+                    ". This host's firewall or a VPN's kill switch forbids them. Let it pass UDP to that address; \
+                     `nft list ruleset` and `iptables -S OUTPUT` show its rules"
+                }
+                _ => "",
+            };
             log::warn!(
-                "could not send {packets} packets, the last to {}: {error}; the protocol treats them as lost",
+                "could not send {packets} packets, the last to {}: {error}; the protocol treats them as lost{cause}",
                 message.to
             );
             self.complaint = Some(Instant::now());
