@@ -4,6 +4,9 @@ use super::captures::{CaptureArgs, Talk, name, say};
 use crate::dump::Filter;
 use crate::flow::{FlowOptions, FlowSummary, PictureFormat, flow};
 use crate::text::plural;
+use std::fs::File;
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -97,7 +100,15 @@ pub fn run(args: FlowArgs) -> Result<ExitCode, String> {
     let (text, summary) = flow(inputs, &options, &mut talk);
     match args.output.path {
         None => super::print(&text)?,
-        Some(path) => std::fs::write(&path, &text).map_err(|error| format!("{}: {error}", path.display()))?,
+        // The picture may show decrypted values, so it gets the mode of a trace.
+        Some(path) => File::options()
+            .write(true)
+            .create(true)
+            .truncate(true)
+            .mode(0o640)
+            .open(&path)
+            .and_then(|mut file| file.write_all(text.as_bytes()))
+            .map_err(|error| format!("{}: {error}", path.display()))?,
     }
     say(&told(&summary, filtered));
     Ok(talk.finish())
