@@ -15,7 +15,7 @@ from unittest import mock
 import paxos
 import pytest
 from machines import LONG, until
-from paxos.remote import _IN_FLIGHT, Refused, Remote, RemoteError, Unavailable, _Pool, _Response
+from paxos.remote import _IN_FLIGHT, Refused, Remote, RemoteError, Unavailable, _Gateway, _Pool, _Response
 
 
 class Board(paxos.Service):
@@ -145,6 +145,30 @@ def test_the_certificates_are_loaded_once_and_checked_for_each_connection(url, m
             stranger.query("total")
         with pytest.raises(ssl.SSLCertVerificationError):
             asyncio.run(stranger.aquery("total"))
+
+
+@pytest.mark.parametrize("length", [0, 1_000_000])
+def test_a_wrong_scheme_names_the_right_one_and_leaves_nothing_in_doubt(url, length):
+    scheme, _, rest = url.partition(":")
+    wrong = f"{'https' if scheme == 'http' else 'http'}:{rest}"
+    with pytest.raises(Unavailable, match=f"{scheme}://"):
+        Remote(wrong, timeout=LONG).command(post(text="x" * length))
+    with pytest.raises(Unavailable, match=f"{scheme}://"):
+        asyncio.run(Remote(wrong, timeout=LONG).acommand(post(text="x" * length)))
+    assert Remote([wrong, url], timeout=LONG).command(post()) == [1, ""]
+
+
+def test_only_the_name_of_a_host_is_encoded():
+    hosts = {one: one for one in ("a" * 60 + ":7080", "[::1]:1", "db")}
+    hosts["bücher:7080"] = "xn--bcher-kva:7080"
+    assert {host: _Gateway(f"http://{host}").netloc for host in hosts} == hosts
+
+
+def test_the_content_type_of_a_problem_may_have_a_parameter():
+    response = _Response()
+    head = b"HTTP/1.1 429 X\r\nContent-Type: application/problem+json; charset=utf-8\r\nContent-Length: 12"
+    response.feed(head + b'\r\n\r\n{"code":"x"}')
+    assert response.problem() == {"code": "x"}
 
 
 def test_awaited_calls_leave_a_dead_gateway_without_a_thread(url, port):
