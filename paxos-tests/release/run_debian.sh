@@ -29,7 +29,7 @@ version=$(sed -n 's/^pub const VERSION: u8 = \([0-9]*\);$/\1/p' "$root/wire/code
 make_next() {
     local copy=$root/target/next
     mkdir -p "$copy"
-    tar -C "$root" --exclude='target*' --exclude='results*' -cf - Cargo.toml Cargo.lock src wire scripts docs README.md LICENSE-{APACHE,MIT} paxos-tests |
+    tar -C "$root" --exclude='target*' --exclude='results*' -cf - Cargo.toml Cargo.lock src wire scripts docs README.md LICENSE-{APACHE,MIT,THIRD-PARTY} paxos-tests |
         tar -C "$copy" -xf -
     sed -i "s/^pub const VERSION: u8 = .*/pub const VERSION: u8 = $((version + 1));/" "$copy/wire/codec/header.rs"
     sed -i '0,/^version = .*/s//version = "99.0.0"/' "$copy/Cargo.toml"
@@ -158,10 +158,10 @@ start_units() { inside systemctl start "${@/#/paxos-}" || fail "systemctl start 
 values() { cat "$debian/var/lib/paxos/learner-$1.values"; }
 # shellcheck disable=SC2317 # called by until_true
 learned_all() { values 1 | cmp -s - "$RESULTS/expected" && values 2 | cmp -s - "$RESULTS/expected"; }
-# submit PROGRAM CLIENT COUNT [OPTION...]: as nobody in particular; what is decided is expected of the learners from then on.
+# submit PROGRAM CLIENT COUNT [OPTION...]: as a member of the group paxos; what is decided is expected of the learners from then on.
 submit() {
     "$suite/generate.sh" "$2" "$3" >"$RESULTS/input"
-    inside setpriv --reuid 65534 --regid 65534 --clear-groups "$1" client "$2" /etc/paxos/paxos.conf "${@:4}" \
+    inside setpriv --reuid 65534 --regid paxos --clear-groups "$1" client "$2" /etc/paxos/paxos.conf "${@:4}" \
         <"$RESULTS/input" >>"$RESULTS/logs/client.log" 2>&1 || fail "client $2 failed: $(tail -n 3 "$RESULTS/logs/client.log")"
     cat "$RESULTS/input" >>"$RESULTS/expected"
 }
@@ -174,7 +174,7 @@ if [[ -s $RESULTS/logs/verify.log ]]; then problem "systemd-analyze verify: $(he
 [[ $(inside paxos check /etc/paxos/paxos.conf | wc -l) -ge 13 ]] || problem "the configuration is not understood"
 dpkg-deb -c "$RESULTS/first.deb" | awk '{ print $6 }' >"$RESULTS/contents"
 for file in man/man5/paxos.conf.5.gz man/man1/paxos.1.gz man/man1/paxos-learner.1.gz man/man1/wire-dump.1.gz bash-completion/completions/paxos \
-    zsh/vendor-completions/_wire fish/vendor_completions.d/paxos.fish doc/paxos/start/install.md doc/paxos/copyright; do
+    zsh/vendor-completions/_wire fish/vendor_completions.d/paxos.fish doc/paxos/start/install.md doc/paxos/{copyright,LICENSE-THIRD-PARTY}; do
     grep -qxF "./usr/share/$file" "$RESULTS/contents" || problem "the package lacks $file"
 done
 
@@ -184,6 +184,9 @@ inside systemctl -q enable "${units[@]/#/paxos-}"
 start_units "${units[@]}"
 : >"$RESULTS/expected"
 submit paxos 1 1000
+if inside setpriv --reuid 65534 --regid 65534 --clear-groups paxos learner auto /etc/paxos/paxos.conf --until-now &>/dev/null; then
+    problem "a user outside the group paxos reads the order"
+fi
 expect_all "after the installation"
 for unit in "${units[@]}"; do
     pid=$(property "$unit" MainPID)
@@ -257,7 +260,7 @@ before=$(pids)
 install again
 [[ $(pids) == "$before" ]] || problem "an upgrade of the package restarts processes"
 "$suite/generate.sh" 4 30000 >"$RESULTS/input"
-inside setpriv --reuid 65534 --regid 65534 --clear-groups paxos client 4 /etc/paxos/paxos.conf --rate 2500 <"$RESULTS/input" >>"$RESULTS/logs/client.log" 2>&1 &
+inside setpriv --reuid 65534 --regid paxos --clear-groups paxos client 4 /etc/paxos/paxos.conf --rate 2500 <"$RESULTS/input" >>"$RESULTS/logs/client.log" 2>&1 &
 client=$!
 # shellcheck disable=SC2317 # called by until_true
 is_member() { [[ $(property "$1" StatusText) == *@(member of log|caught up to instance)* ]]; }

@@ -16,6 +16,8 @@ use std::path::{Path, PathBuf};
 /// The settings of `scripts/debian/paxos.conf`.
 const SAMPLE: &str = "clients 239.0.0.1 5000\nproposers 239.0.0.1 6000\nacceptors 239.0.0.1 7000\n\
                       learners 239.0.0.1 8000\ndata /var/lib/paxos/acceptor-%i\n";
+/// `scripts/debian/postinst` adds this line at the first installation.
+const SAMPLE_KEY: &str = "key sample.key\n";
 /// The names that the manual and the defaults give to data directories. Any other may have been moved aside.
 const DATA_NAMES: [&str; 3] = ["%i", DATA_DEFAULT, "acceptor-%i"];
 
@@ -135,7 +137,11 @@ impl Package {
 }
 
 fn is_sample(conf: &Conf) -> bool {
-    Conf::parse(SAMPLE, "").is_ok_and(|sample| sample.text() == conf.text())
+    // A description names the key by its whole path.
+    let name = conf.key.as_ref().and_then(|key| Some(Path::new(key).file_name()?.to_str()?.into()));
+    let text = Conf { key: name, ..conf.clone() }.text();
+    let is_same = |key| Conf::parse(&format!("{SAMPLE}{key}"), "").is_ok_and(|sample| sample.text() == text);
+    is_same("") || is_same(SAMPLE_KEY)
 }
 
 fn entries(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
@@ -178,6 +184,16 @@ mod tests {
         add_node(&package, (2, "data-2"), "cluster other");
         assert!(matches!(resolve(&package, None), Err(UnknownNode::Ambiguous(..))));
         assert_eq!(resolve(&package, Some(1)).unwrap(), first);
+    }
+
+    #[test]
+    fn the_sample_with_its_key_stands_for_the_node_too() {
+        let (package, _root) = install();
+        assert!(include_str!("../../../scripts/debian/postinst").contains(SAMPLE_KEY.trim_end()));
+        fs::write(package.file(), format!("{SAMPLE}{SAMPLE_KEY}")).unwrap();
+        add_node(&package, (2, "acceptor-2"), SAMPLE_KEY);
+        let own = add_node(&package, (1, "1"), "cluster orders");
+        assert_eq!(resolve(&package, None).unwrap(), own);
     }
 
     #[test]
