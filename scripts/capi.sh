@@ -19,6 +19,7 @@ to=${DESTDIR-}$prefix
 install -D -m 755 -- "$built/libpaxos_c.so" "$to/lib/libpaxos.so.0"
 ln -sfn libpaxos.so.0 "$to/lib/libpaxos.so"
 install -D -m 644 -- "$root/src/capi/paxos.h" "$to/include/paxos.h"
+install -D -m 644 -t "$to/share/doc/libpaxos" -- "$root"/LICENSE-*
 mkdir -p -- "$to/lib/pkgconfig"
 # The loader searches /usr/lib. It knows /usr/local/lib only after ldconfig, and other places not at all.
 rpath=" -Wl,-rpath,\${prefix}/lib"

@@ -57,7 +57,7 @@ jobs:
       - name: Pack the chart with the name of this release's image
         run: |
           sed -i "s|^image: .*|image: ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME|" docs/containers/chart/values.yaml
-          cp LICENSE-* docs/containers/chart
+          cp LICENSE-APACHE LICENSE-MIT docs/containers/chart
           helm package docs/containers/chart --destination dist
           helm template paxos dist/*.tgz >/dev/null
       - uses: actions/upload-artifact@v7

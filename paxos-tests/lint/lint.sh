@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # lint.sh: ruff for Python, and mypy for Python that is not a test. It installs both into target/lint.
 # actionlint checks the workflows and Helm the chart, if they are there or micromamba can install them.
-# It also refuses `read` with a timeout in shell scripts.
+# It also refuses `read` with a timeout in shell scripts, and outdated notices of the libraries.
 set -euo pipefail
 cd "$(dirname "$(readlink -f "$0")")/../.."
 
@@ -9,6 +9,11 @@ cd "$(dirname "$(readlink -f "$0")")/../.."
 # busy machine. If it blocks SIGCHLD, it stops reaping children, and they seem to run for ever.
 if git grep -nE '\bread( -[a-z]+( [^ -]+)?)* -[a-z]*t' -- '*.sh' .ci; then
     echo "lint.sh: wait with sleep or timeout, not with the timeout of read" >&2
+    exit 1
+fi
+
+if ! python3 scripts/notices.py | cmp -s - LICENSE-THIRD-PARTY; then
+    echo "lint.sh: the notices are outdated; run python3 scripts/notices.py >LICENSE-THIRD-PARTY" >&2
     exit 1
 fi
 

@@ -52,7 +52,7 @@ wheel() {
     (cd "$work/paxos/src/capi" && "$work/build/bin/maturin" build --quiet --sdist --out "$work/dist")
     local wheels=("$work"/dist/*-cp39-abi3-manylinux*.whl) name
     python3 -m zipfile -l "${wheels[0]}" >"$work/contents"
-    for name in _native.pyi py.typed LICENSE-MIT LICENSE-APACHE; do
+    for name in _native.pyi py.typed LICENSE-{MIT,APACHE,THIRD-PARTY}; do
         grep -qF "/$name " "$work/contents" || die "the wheel lacks $name"
     done
     python3 -m venv "$work/fresh"
