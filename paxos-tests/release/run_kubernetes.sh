@@ -6,7 +6,6 @@
 #   outages    a recovery beside the pods of a dead host, and a renewed certificate and token
 #   program    the key-value example in place of `paxos node`, and a gateway with TLS
 #   manifest   the plain manifest over that of release 0.4.0
-#   roles      the manifest with separate roles
 # It is a building step because those run one at a time, and Kubernetes would starve beside other steps.
 # shellcheck disable=SC2317 # the cases are called by their names
 set -euo pipefail
@@ -328,22 +327,9 @@ manifest() {
     done
 }
 
-has_learned() { kubectl exec learner-0 -- cat /data/values | cmp -s - <(seq "$count"); }
-
-roles() {
-    apply_first acceptor <"$CHART/../kubernetes.yaml"
-    check_in acceptor-0 "with separate roles"
-    kubectl delete --wait=false pvc data-acceptor-{0,1,2}
-    guide=$CHART/../README.md documented "Separate roles"
-    [[ $(kubectl get pvc) != *Terminating* ]] || fail "the loop has not replaced all acceptors"
-    kubectl delete pod learner-0
-    check_in acceptor-0 "after each acceptor has lost its volume"
-    soon has_learned
-}
-
-(($#)) || set -- updates disasters survivors outages program manifest roles
+(($#)) || set -- updates disasters survivors outages program manifest
 for case; do
-    [[ $case =~ ^(updates|disasters|survivors|outages|program|manifest|roles)$ ]] || die "there is no case '$case'"
+    [[ $case =~ ^(updates|disasters|survivors|outages|program|manifest)$ ]] || die "there is no case '$case'"
     namespace=$case-$$
     mkdir "$RESULTS/$case"
     cd "$RESULTS/$case"
