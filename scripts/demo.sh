@@ -90,7 +90,7 @@ check_order() {
     done >paxos.conf
     echo "cluster demo-$$" >>paxos.conf
     note "3 acceptors, 2 proposers, 2 learners, 2 clients with $1 values each"
-    for id in 1 2 3; do start "acceptor$id" acceptor $id paxos.conf; done
+    for id in 1 2 3; do start "acceptor$id" acceptor $id paxos.conf --data none; done
     for id in 1 2; do start "proposer$id" proposer $id paxos.conf; done
     for id in 1 2; do start "learner$id" learner $id paxos.conf; done
     servers=$running clients=''

@@ -154,4 +154,5 @@ if [ ! -r "$2" ]; then
 fi
 
 choose_program
+export PAXOS_SCRATCH=1 # Without a `data` line or --data, the acceptor begins with an empty log in memory.
 exec "$program" "$role" "$@"

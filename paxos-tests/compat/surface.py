@@ -91,7 +91,7 @@ ENDINGS = [
     "paxos member remove paxos.conf",
     "paxos node 2 --join 127.0.0.1 --key none.key",
     "paxos gateway bad.conf",
-    "paxos gateway paxos.conf --tokens none",
+    "paxos gateway paxos.conf --tokens missing",
     "paxos learner auto bad.conf --passive",
     "paxos ready 1 paxos.conf --spare --wait 100ms",
     "paxos node none",
@@ -225,7 +225,7 @@ def settings(cluster, build):
         result = cluster.run(build, "paxos check other.conf", status=None)
         if result.returncode == 0:
             for line in result.stdout.decode().splitlines():
-                words = " ".join(line.split("#")[0].split())
+                words = " ".join(line.removeprefix("# ").split("#")[0].split())
                 if line.endswith("# default"):
                     yield f"default {words}"
                 elif words.split()[:1] == setting.split()[:1]:

@@ -41,6 +41,21 @@ fn an_acceptor_remembers_beside_the_configuration_and_its_log_can_be_verified_me
 }
 
 #[test]
+fn without_a_data_line_only_the_acceptor_of_the_role_scripts_forgets() {
+    let cluster = Cluster::new();
+    let start =
+        |scratch: &'static str| cluster.role_in("acceptor", 1, |_| vec![("PAXOS_SCRATCH", scratch.into())]);
+    let mut scratch = start("1");
+    scratch.serves();
+    assert!(scratch.stderr().lines().next().unwrap().contains("begins empty and keeps its log in memory"));
+    scratch.terminates();
+    let data = cluster.conf().with_file_name("data-1");
+    assert!(!data.exists());
+    start("").serves();
+    assert!(log(&cluster, "verify", &data).0);
+}
+
+#[test]
 fn the_option_names_another_directory_or_none() {
     let cluster = Cluster::with("", "data votes/%i\n");
     let mut none = cluster.role("acceptor", 1, &["--data", "none"]);

@@ -194,7 +194,9 @@ fn what_check_prints_is_a_configuration_that_says_the_same() {
         let check = |path: &Path| {
             let ended = cluster.run(&["check"], path, &[], Stdio::null()).succeeds();
             assert!(ended.stderr.is_empty(), "{}", ended.stderr);
-            String::from_utf8(ended.stdout).expect("text")
+            // This remark follows the free space.
+            let text = String::from_utf8(ended.stdout).expect("text");
+            text.split("# Until a replica").next().unwrap_or_default().to_owned()
         };
         let first = check(cluster.conf());
         let said = |text: &str| -> Vec<String> {
@@ -205,7 +207,8 @@ fn what_check_prints_is_a_configuration_that_says_the_same() {
         };
         let second = check(&cluster.write("second.conf", &first));
         assert_eq!(said(&first), said(&second));
-        assert!(!second.contains('#'), "now nothing is a default any more: {second}");
+        assert_eq!(first, second, "a default stays a default");
+        assert!(!said(&first).iter().any(|line| line.ends_with(" none")), "{first}");
         assert_eq!(second, check(&cluster.write("third.conf", &second)));
         for key in [
             "clients",
@@ -218,7 +221,10 @@ fn what_check_prints_is_a_configuration_that_says_the_same() {
             "heartbeat",
             "suspect",
         ] {
-            assert!(first.lines().any(|line| line.starts_with(key)), "{key} is in {first}");
+            assert!(
+                first.lines().any(|line| line.trim_start_matches("# ").starts_with(key)),
+                "{key} is in {first}"
+            );
         }
     }
 }

@@ -70,6 +70,7 @@ def measure(builds: Sequence[Build], options: argparse.Namespace, has_site: bool
     parents = (options.data.resolve(), "/dev/shm") if has_site else (None, None)
     with temporary() as directory, temporary(parents[0]) as disk, temporary(parents[1]) as memory:
         environment = os.environ | {"TMPDIR": directory, "PAXOS_BIN": str(builds[-1].programs / "paxos")}
+        environment["PAXOS_SCRATCH"] = "1"  # An acceptor has a disk only if its load names one.
         command = [*PRIVATE, sys.executable, "-B", "-m", "versus.measure"]
         job = pickle.dumps((builds, options, Site(Path(disk), Path(memory))))
         # In its own session it gets no Ctrl-C. This process then kills it, and removes its files.

@@ -211,6 +211,8 @@ fn command(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_tested-paxos"));
     std::os::unix::process::CommandExt::arg0(&mut command, "paxos");
     command.args(arguments).env_remove("JOURNAL_STREAM").env_remove("NOTIFY_SOCKET");
+    // As with the role scripts, an acceptor has a disk only if its test names one.
+    command.env("PAXOS_SCRATCH", "1");
     command
 }
 

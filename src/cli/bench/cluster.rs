@@ -92,8 +92,9 @@ impl BenchCluster {
         let stats = file("stats");
         let mut command = child::command()?;
         command.args([role.to_string(), id.to_string()]).arg(&self.conf.path).arg("--stats").arg(&stats);
-        if let (Role::Acceptor, Some(data)) = (role, &self.data) {
-            command.arg("--data").arg(data.path().join(format!("acceptor-{id}")));
+        if role == Role::Acceptor {
+            let directory = self.data.as_ref().map(|data| data.path().join(format!("acceptor-{id}")));
+            command.arg("--data").arg(directory.unwrap_or_else(|| "none".into()));
         }
         if let Some(directory) = &self.setting.trace {
             command.arg("--trace").arg(directory.join(format!("{role}-{id}.pcapng")));

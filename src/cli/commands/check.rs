@@ -11,7 +11,7 @@ use paxos_engine::heap;
 use paxos_engine::net::interface;
 use paxos_roles::space;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use wire::{Keys, Role};
 
@@ -47,7 +47,7 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
 
 /// A comment with the bound that takes the place of `keep` on this host, if there is one.
 fn keep_remark(conf: &Conf) -> Option<String> {
-    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of_node(*id)).collect();
+    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
     let directory = all.iter().find(|directory| directory.exists()).or(all.first())?;
     let bound = bytes(keep_only_copy(conf, directory)?);
     // A path may have line breaks, and the output must stay a configuration.
@@ -60,7 +60,7 @@ fn problems(conf: &Conf) -> Vec<String> {
         problems.push(format!("`key`: {error}"));
     }
     // Without `%i` all acceptors have one directory, and one line is enough.
-    let mut directories: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
+    let mut directories = data_directories(conf);
     directories.dedup();
     let unusable = directories.iter().find_map(|path| Some((path, files::usable(path).err()?)));
     if let Some((path, error)) = unusable {
@@ -68,6 +68,12 @@ fn problems(conf: &Conf) -> Vec<String> {
     }
     problems.extend(heap::unaffordable(conf.reserve).map(|what| format!("`reserve`: {what}")));
     problems
+}
+
+/// The acceptors' directories. A default one counts only if it exists, because this host may run no acceptor.
+fn data_directories(conf: &Conf) -> Vec<PathBuf> {
+    let all = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id));
+    all.filter(|directory| conf.has_line("data") || directory.exists()).collect()
 }
 
 /// Why the switches of a LAN would send a host more of these groups than it needs.
@@ -99,7 +105,10 @@ fn group_costs(conf: &Conf) -> Option<String> {
 
 /// What the acceptors of this host lack. They are those whose directories exist, or else the first.
 fn shortages(conf: &Conf) -> Vec<(Severity, String)> {
-    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
+    let all = data_directories(conf);
+    if all.is_empty() && conf.data.is_some() {
+        return Vec::new();
+    }
     let here: Vec<_> = all.iter().filter(|directory| directory.exists()).collect();
     if here.is_empty() {
         return space::shortages(conf, all.first().map(AsRef::as_ref));

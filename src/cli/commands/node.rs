@@ -77,7 +77,7 @@ pub fn run(args: &NodeArgs) -> Result<ExitCode, CommandError> {
     let (id, mut conf) = configure()?;
     paxos_roles::logger::name_process(format!("N{id}"));
     let option = args.data.as_deref().map(|option| option_directory(option, id)).transpose()?;
-    let data = move |conf: &Conf| option.clone().unwrap_or_else(|| conf.data_of_node(id));
+    let data = move |conf: &Conf| option.clone().unwrap_or_else(|| conf.data_of(id));
     if let Some(Err(absent)) = data(&conf).map(|data| DataVolume::of(&conf, id, &data).check()) {
         absent.wait()?;
         if conf.home().is_some() {

@@ -82,7 +82,7 @@ impl Conf {
     pub(super) fn described_by(mut self, text: &str, is_named: bool) -> Conf {
         // Release 0.4 took the file for any other, and may have begun a log where such a file has its logs.
         let has_other_log = |id: &u16| {
-            let data = self.data_of_node(*id).filter(|data| Segments::of(data).owner().is_some());
+            let data = self.data_of(*id).filter(|data| Segments::of(data).owner().is_some());
             data.is_some_and(|data| data.canonicalize().ok() != parent(&self.path).canonicalize().ok())
         };
         self.node = id_in(text).filter(|id| is_named || self.path.ends_with(FILE) && !has_other_log(id));

@@ -151,7 +151,8 @@ impl RoleSockets {
             self.layout.cluster,
             self.buffer(),
             if role == Role::Acceptor && !is_durable {
-                "; it keeps its log in memory, so set `data DIRECTORY` if the log must survive a restart"
+                "; it begins empty and keeps its log in memory, so set `data DIRECTORY` if the log must survive a \
+                 restart"
             } else {
                 ""
             },

@@ -17,8 +17,8 @@ pub fn conf(bytes: &[u8]) {
             });
             assert_eq!(again, conf, "{printed}says something else than {text:?}");
             assert_eq!(again.agreed(), conf.agreed());
-            // What it printed says everything, so this time nothing is a default.
-            assert!(!again.to_string().contains("# default"), "{again}");
+            // A line means more than its absence, so the copy must have the same lines.
+            assert_eq!(again.text(), conf.text());
             assert!(conf.acceptor_ids.is_sorted_by(|a, b| a < b) && conf.suspect > conf.heartbeat);
         }
         Err(problems) => {

@@ -221,7 +221,7 @@ impl Conf {
         self.clone()
     }
 
-    pub fn data_of_node(&self, _: u16) -> Option<()> {
+    pub fn data_of(&self, _: u16) -> Option<()> {
         self.is_durable.then_some(())
     }
 

@@ -103,7 +103,7 @@ fn unit_steps(acceptor: &StoppedAcceptor<'_>) -> Option<String> {
         && (file.agreed() != acceptor.conf.agreed()
             || acceptor.conf.nodes().iter().all(|node| !file.nodes().contains(node)));
     let found = package.declared_directory(id).or_else(|| package.resolve(&file, Some(id)).ok()?);
-    let found = found.or_else(|| file.data_of_node(id).filter(|_| !is_outdated));
+    let found = found.or_else(|| file.data_of(id).filter(|_| !is_outdated));
     if found.and_then(|found| found.canonicalize().ok()).as_ref() != Some(&data) {
         text += &format!(
             "The unit first needs this line in {}:\n\n    CLUSTER={}\n\n",

@@ -39,10 +39,7 @@ impl<'a> StoppedAcceptor<'a> {
     /// `data` is the value of `--data`.
     pub fn find(conf: &'a Conf, id: u16, data: Option<&Path>) -> Result<StoppedAcceptor<'a>, CommandError> {
         Err(CommandError::configuration(
-            match data.map_or(
-                Ok(conf.data_of(id).or_else(|| conf.data_of_node(id).filter(|data| data.exists()))),
-                |data| option_directory(data, id),
-            )? {
+            match data.map_or(Ok(conf.data_of(id)), |data| option_directory(data, id))? {
                 _ if !conf.is_acceptor(id) => {
                     format!("{}: acceptor {id} is not one of the acceptors", conf.path.display())
                 }

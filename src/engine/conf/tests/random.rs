@@ -14,7 +14,7 @@ fn check_output_parses_back_to_the_same_configuration() {
         assert_eq!(again.as_ref(), Ok(&conf), "printed as\n{conf}");
         let again = again.expect("just seen");
         assert_eq!(again.agreed(), conf.agreed());
-        assert!(!again.to_string().contains('#'), "all is written in\n{conf}");
+        assert_eq!(again.text(), conf.text(), "the copy has other lines:\n{conf}");
     }
 }
 

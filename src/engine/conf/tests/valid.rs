@@ -77,7 +77,7 @@ fn data_is_a_directory_beside_the_configuration_with_the_id_in_its_name() {
         let conf = Conf::parse(&format!("{FOUR}{line}"), path).expect("good");
         conf.data_of(3).map(|directory| directory.display().to_string())
     };
-    assert_eq!(of("paxos.conf", ""), None);
+    assert_eq!(of("/etc/paxos.conf", "").as_deref(), Some("/etc/data-3"));
     assert_eq!(of("paxos.conf", "data none"), None);
     assert_eq!(of("paxos.conf", "data votes").as_deref(), Some("votes"));
     assert_eq!(of("/etc/paxos.conf", "data v%i/%i").as_deref(), Some("/etc/v3/3"));
@@ -119,22 +119,27 @@ clients    239.0.0.1 5000
 proposers  239.0.0.1 6000
 acceptors  239.0.0.1 7000 1 2 3  # default ids
 learners   239.0.0.1 8000
-interface  loopback              # default
-ttl        1                     # default
-mtu        1500                  # default
-heartbeat  2s                    # default
-suspect    5s                    # default
-rate       none                  # default
-buffer     4MiB                  # default
-status     1s                    # default
-reserve    0                     # default
-keep       1GiB                  # default
-cache      256MiB                # default
-data       none                  # default
-key        none                  # default
-encrypt    no                    # default
+# interface  loopback            # default
+# ttl        1                   # default
+# mtu        1500                # default
+# heartbeat  2s                  # default
+# suspect    5s                  # default
+# rate       none                # default
+# buffer     4MiB                # default
+# status     1s                  # default
+# reserve    0                   # default
+# keep       1GiB                # default
+# cache      256MiB              # default
+# data       data-%i             # default
+# key        none                # default
+# encrypt    no                  # default
 ";
     assert_eq!(conf("").to_string(), expected);
+    assert_eq!(
+        Conf::parse(expected, "").unwrap().text(),
+        conf("").text(),
+        "a saved copy has no further line"
+    );
 }
 
 #[test]

@@ -41,12 +41,11 @@ fn a_key_encrypts_unless_the_file_says_no() {
 #[test]
 fn only_a_disk_keeps_more_than_memory_holds() {
     assert_eq!(conf("keep 100GiB\ndata /x/%i").keep, 100 << 30);
-    for text in ["keep 100GiB", "keep 100GiB\ndata none"] {
-        refused(
-            text,
-            "6: without `data` an acceptor keeps 32GiB at most; write less, or a line `data DIRECTORY`",
-        );
-    }
+    assert_eq!(conf("keep 100GiB").keep, 100 << 30);
+    refused(
+        "keep 100GiB\ndata none",
+        "6: with `data none` an acceptor keeps 32GiB at most; write less, or `data DIRECTORY`",
+    );
 }
 
 #[test]
