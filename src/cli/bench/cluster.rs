@@ -5,8 +5,8 @@ use super::files::ClusterFiles;
 use super::lan;
 use super::setting::Setting;
 use super::{procfs, temporary_directory};
-use crate::keygen;
 use paxos_engine::conf::{Conf, duration_text, size_text};
+use paxos_engine::keygen;
 use serde_json::Value;
 use std::path::PathBuf;
 use std::process::{ChildStdin, ChildStdout, Stdio};
@@ -92,8 +92,9 @@ impl BenchCluster {
         let stats = file("stats");
         let mut command = child::command()?;
         command.args([role.to_string(), id.to_string()]).arg(&self.conf.path).arg("--stats").arg(&stats);
-        if let (Role::Acceptor, Some(data)) = (role, &self.data) {
-            command.arg("--data").arg(data.path().join(format!("acceptor-{id}")));
+        if role == Role::Acceptor {
+            let directory = self.data.as_ref().map(|data| data.path().join(format!("acceptor-{id}")));
+            command.arg("--data").arg(directory.unwrap_or_else(|| "none".into()));
         }
         if let Some(directory) = &self.setting.trace {
             command.arg("--trace").arg(directory.join(format!("{role}-{id}.pcapng")));

@@ -9,7 +9,7 @@ use paxos_engine::heap;
 use paxos_engine::net::interface;
 use paxos_roles::space;
 use std::net::IpAddr;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use wire::{Keys, Role};
 
@@ -31,8 +31,10 @@ pub fn run(path: &Path) -> Result<ExitCode, CommandError> {
     if interface::find(&conf.interface, conf.ip_version()).is_ok_and(|via| !via.loopback) {
         group_costs(&conf).iter().for_each(|what| complain(&format!("{place}: warning: {what}")));
     }
-    // Without a `data` line a node is durable, too.
-    if let Some(problem) = conf.key_problem().filter(|_| conf.data.is_some() || !conf.has_line("data")) {
+    if let Some((what, remedy)) = crate::cipher::slowness(&conf, crate::cipher::is_accelerated()) {
+        complain(&format!("{place}: warning: {what}; {remedy}"));
+    }
+    if let Some(problem) = conf.key_problem().filter(|_| conf.data.is_some()) {
         complain(&format!("{place}: warning: {problem}"));
     }
     let problems: Vec<String> = problems.into_iter().map(|what| format!("{place}: {what}")).collect();
@@ -50,7 +52,7 @@ fn problems(conf: &Conf) -> Vec<String> {
         problems.push(format!("`key`: {error}"));
     }
     // Without `%i` all acceptors have one directory, and one line is enough.
-    let mut directories: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
+    let mut directories = data_directories(conf);
     directories.dedup();
     let unusable = directories.iter().find_map(|path| Some((path, files::usable(path).err()?)));
     if let Some((path, error)) = unusable {
@@ -58,6 +60,12 @@ fn problems(conf: &Conf) -> Vec<String> {
     }
     problems.extend(heap::unaffordable(conf.reserve).map(|what| format!("`reserve`: {what}")));
     problems
+}
+
+/// The acceptors' directories. A default one counts only if it exists, because this host may run no acceptor.
+fn data_directories(conf: &Conf) -> Vec<PathBuf> {
+    let all = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id));
+    all.filter(|directory| conf.has_line("data") || directory.exists()).collect()
 }
 
 /// Why the switches of a LAN would send a host more of these groups than it needs.
@@ -89,7 +97,10 @@ fn group_costs(conf: &Conf) -> Option<String> {
 
 /// What the acceptors of this host lack. They are those whose directories exist, or else the first.
 fn shortages(conf: &Conf) -> Vec<(Severity, String)> {
-    let all: Vec<_> = conf.acceptor_ids.iter().filter_map(|id| conf.data_of(*id)).collect();
+    let all = data_directories(conf);
+    if all.is_empty() && conf.data.is_some() {
+        return Vec::new();
+    }
     let here: Vec<_> = all.iter().filter(|directory| directory.exists()).collect();
     if here.is_empty() {
         return space::shortages(conf, all.first().map(AsRef::as_ref));

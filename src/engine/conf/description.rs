@@ -52,9 +52,11 @@ impl Conf {
         if let Some(key) = self.key_file() {
             let base = path::absolute(self.key_directory().join("."))?;
             let key = path::absolute(key)?;
-            let forms = [Some(&*key), key.strip_prefix(&base).ok()];
-            conf.key = Some(forms.into_iter().flatten().find_map(as_word).unwrap_or("paxos.key").into());
             let is_elsewhere = base != path::absolute(directory)?;
+            let relative = key.strip_prefix(&base).ok();
+            // A key within the directory moves with it.
+            let forms = [relative.filter(|_| !is_elsewhere), Some(&*key), relative];
+            conf.key = Some(forms.into_iter().flatten().find_map(as_word).unwrap_or("paxos.key").into());
             let base = base.to_str().filter(|base| is_elsewhere && !base.contains(['\n', '\r']));
             text.extend(base.map(|base| format!("{KEY_NOTE}{base}\n")));
         }
@@ -80,7 +82,7 @@ impl Conf {
     pub(super) fn described_by(mut self, text: &str, is_named: bool) -> Conf {
         // Release 0.4 took the file for any other, and may have begun a log where such a file has its logs.
         let has_other_log = |id: &u16| {
-            let data = self.data_of_node(*id).filter(|data| Segments::of(data).owner().is_some());
+            let data = self.data_of(*id).filter(|data| Segments::of(data).owner().is_some());
             data.is_some_and(|data| data.canonicalize().ok() != parent(&self.path).canonicalize().ok())
         };
         self.node = id_in(text).filter(|id| is_named || self.path.ends_with(FILE) && !has_other_log(id));
