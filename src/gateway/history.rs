@@ -86,6 +86,10 @@ impl HistoryTurn {
                     let reached = learner
                         .position()
                         .filter(|reached| Some(*reached) != self.cursor.from || progressed.is_none())
+                        // A learner compares a digest only when it delivers that instance.
+                        .filter(|reached| {
+                            reached.digest == 0 || reached.instance < learner.undelivered().start
+                        })
                         // A learner is at the start even before it hears that the first values are trimmed.
                         .filter(|reached| *reached != Position::START || self.is_order_empty());
                     if let Some(reached) = reached.filter(|_| self.cursor.is_between_values()) {

@@ -40,6 +40,11 @@ impl OldBatches {
         self.range
     }
 
+    /// The length of all batches that were found.
+    pub fn bytes(&self) -> usize {
+        self.bytes.len()
+    }
+
     /// The ballot and the batch that an instance decided. `None`: the log does not hold it any more,
     /// because of damage.
     ///

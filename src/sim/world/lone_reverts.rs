@@ -75,7 +75,7 @@ impl World {
         self.start(Role::Acceptor, id, None)
     }
 
-    /// Empties the disk of an acceptor that has gone back and has not left that life yet. Its witnesses may be
+    /// Empties the disk of an acceptor that has gone back, unless that disk shows it by now. Its witnesses may be
     /// away, and it would stop waiting for them.
     pub(crate) fn end_unnoticed_revert(&mut self, id: u16) -> Checked {
         if !self.lone_reverts.spoiled.get(&id).is_some_and(|life| self.lives_on_disk(id, *life)) {
@@ -87,7 +87,8 @@ impl World {
     }
 
     fn lives_on_disk(&self, id: u16, life: u64) -> bool {
-        self.storage.shadows.get(&id).is_some_and(|shadow| shadow.life() == life)
+        let is_trusted = |shadow: &Shadow| shadow.mark_of(id).is_none_or(|own| own.life != life);
+        self.storage.shadows.get(&id).is_some_and(|shadow| shadow.life() == life && is_trusted(shadow))
     }
 
     /// Returns whether a life that has gone back announces itself in this packet.

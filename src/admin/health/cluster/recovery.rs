@@ -77,7 +77,7 @@ impl ClusterView {
         let command = self.recover_command(self.best_survivor(now)?, "");
         Some(format!(
             "Check that every host has mounted its data volume. Only if a majority has lost its disks for good, \
-             stop all processes, and run {command}"
+             or they have gone back to snapshots, stop all processes, and run {command}"
         ))
     }
 

@@ -201,7 +201,9 @@ impl<S: ArchiveSource> Archive<S> {
             return Err(Miss::Earlier);
         }
         let is_at = |moment: Option<Moment>, position: Position| {
-            moment.is_some_and(|moment| moment.position.offset() == position.offset())
+            moment.is_some_and(|Moment { position: found, .. }| {
+                found.offset() == position.offset() && [0, found.digest].contains(&position.digest)
+            })
         };
         let nearest = Vec::from_iter(last.into_iter().chain(next));
         let current = walk.batches.sighting.map(|sighting| Timestamp(sighting.current));
@@ -209,7 +211,9 @@ impl<S: ArchiveSource> Archive<S> {
             Point::End if stop.instance >= self.end => {}
             Point::After(position) if is_at(last, position) => {}
             Point::Before(position) if is_at(next, position) => {}
-            Point::After(position) | Point::Before(position) if next.is_some() => {
+            Point::After(position) | Point::Before(position)
+                if next.is_some() || last.is_some_and(|last| last.position.offset() == position.offset()) =>
+            {
                 return Err(Miss::Refused(ArchiveError::NoValue { position, nearest }));
             }
             Point::Time(time) if time < decided_by => return Err(Miss::Earlier),

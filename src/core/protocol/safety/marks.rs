@@ -5,6 +5,8 @@
 //! votes, and nothing on its own disk shows that. So its peers keep a *mark* of the most that it has
 //! announced, and from level 7 on they store the marks in their journals.
 //!
+//! A voter that learns of its loss stores a mark of itself, so that no later start trusts that life.
+//!
 //! A start passes unnoticed if every peer that has heard more than its snapshot holds is away.
 
 use crate::journal::{Frame, PeerMark};

@@ -86,6 +86,14 @@ impl Memory {
         Remains { log: self.log_id(), promised: self.promised(), decided_until, until, missing }
     }
 
+    /// Whether a peer has told this life of the acceptor that its disk went back.
+    pub fn has_gone_back(&self, id: u16) -> bool {
+        self.summary
+            .peers
+            .iter()
+            .any(|mark| (mark.id, mark.log, mark.life) == (id, self.log_id(), self.life()))
+    }
+
     /// The ballot in which this instance was accepted last, also if the batch is damaged. Zero if it
     /// was not.
     pub fn accepted(&self, instance: u64) -> Ballot {

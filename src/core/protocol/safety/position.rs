@@ -114,7 +114,7 @@ impl FromStr for Position {
     type Err = NoPosition;
 
     fn from_str(text: &str) -> Result<Position, NoPosition> {
-        let mut parts = text.splitn(4, '.');
+        let mut parts = text.trim().splitn(4, '.');
         let mut part = || parts.next().ok_or(NoPosition);
         let log_id = u32::from_str_radix(part()?, 16).or(Err(NoPosition))?;
         let instance = part()?.parse().or(Err(NoPosition))?;
@@ -122,7 +122,7 @@ impl FromStr for Position {
         let digest = match parts.next() {
             None => 0,
             Some(digits) if digits.len() == DIGEST_DIGITS => {
-                u64::from_str_radix(digits, 16).or(Err(NoPosition))?
+                u64::from_str_radix(digits, 16).ok().filter(|digest| *digest != 0).ok_or(NoPosition)?
             }
             Some(_) => return Err(NoPosition),
         };

@@ -56,7 +56,7 @@ impl Eligibility {
     /// A peer says that this disk has gone back. Once a majority has decided more together with this start,
     /// its new order stands, and only the comparison of logs can settle the rest.
     pub(super) fn on_objection(
-        &self,
+        &mut self,
         now: Nanos,
         witness: u16,
         objection: &Objection,
@@ -69,6 +69,17 @@ impl Eligibility {
             return MembershipChange::None;
         }
         out.notice(Notice::WentBack { witness });
+        // The witness may be away at the next start, so the acceptor stores the mark of its own life.
+        let own = PeerMark {
+            id: self.setup.me.id,
+            log: state.membership().log_id(),
+            start: self.setup.me.incarnation,
+            site: self.setup.address,
+            life: state.membership().life(),
+            promised: objection.ballot.get(),
+            top: objection.top.get(),
+        };
+        self.marks.note(own, state.membership().voters());
         state.distrust_memory(now, out)
     }
 }
