@@ -244,9 +244,9 @@ groups:
             has {{ $value | humanize1024 }}B left on its disk.
           description: Free some space, or lower `keep`. The node stops voting when its reserve is used up.
 
-      # An exporter finds `could-found` or `filling`.
+      # An exporter finds `could-found`, `filling` or `stray-value`.
       - alert: PaxosLastingWarning
-        expr: max by (job, cluster, namespace, app, service, kind) (paxos_warning{kind=~"could-found|filling"}) > 0
+        expr: max by (job, cluster, namespace, app, service, kind) (paxos_warning{kind=~"could-found|filling|stray-value"}) > 0
         for: 1h
         labels: {severity: warning}
         annotations:

@@ -1,4 +1,4 @@
-//! A new service begins at the present if the first commands of the order are gone.
+//! A new service begins at the present if the first commands of the order are gone, or if the log is long.
 //!
 //! That is right only for a typed service with a name. Its commands are addressed to that name, so
 //! the commands of the others would have left it in its initial state. It takes four steps:

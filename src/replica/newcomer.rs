@@ -59,6 +59,10 @@ impl Replica {
 
     /// Takes the next step of a search that has a choice. `first` is the first command of the order.
     pub(super) fn prefer_peer(&mut self, now: Nanos, learner: &Learner, first: Position) -> Option<Action> {
+        // A new service finds nothing for itself in a long log. Only below level 7 may one have left no record.
+        if first.digest != 0 && learner.last_checkpoint() > 0 && self.may_begin_late(now, learner) {
+            return self.begin_late(now, learner).inspect(|_| self.newcomer = Newcomer::Settled);
+        }
         let (sessions, has_end) = (learner.sessions(), learner.has_read_to_end());
         // A recovery or a restore may have lowered the saved positions, so any counts in a log that continues another.
         let is_successor = !sessions.lineage.is_empty();

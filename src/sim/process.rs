@@ -109,6 +109,8 @@ pub struct RoleState {
     pub end_request: EndRequest,
     /// In its last turn a peer has convinced it that its disk has gone back.
     pub has_met_objection: bool,
+    /// An acceptor has no `keep` line.
+    pub keeps_only_copy: bool,
     /// It has taken a turn that the checker has not seen yet.
     pub is_unchecked: bool,
     /// An acceptor has become a member, and the checker has not seen that yet.
@@ -327,6 +329,7 @@ impl RoleState {
             saved_until: 0,
             end_request: EndRequest::default(),
             has_met_objection: false,
+            keeps_only_copy: setup.sizes.keeps_only_copy,
             is_unchecked: false,
             admitted: None,
             is_unaudited: false,

@@ -17,6 +17,8 @@ settings:
   mtu: 1300
   heartbeat: 100ms
   suspect: 500ms
+  # Without this line, the log keeps every value that no saved state holds, and full volumes make clients wait.
+  # keep: 1GiB
 
 # The Secret with the file `paxos.key`. The default is RELEASE.
 keySecret: ""

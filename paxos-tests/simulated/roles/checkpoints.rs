@@ -165,6 +165,19 @@ fn a_full_disk_makes_clients_wait_until_a_keep_line_releases_the_only_copy() {
     ));
 }
 
+#[test]
+fn a_late_learner_gets_what_a_majority_keeps() {
+    let script = |_| {
+        "checkpoints every 16 instances; acceptors keep 100000 KiB; 3 durable acceptors; 1 proposer; \
+         client 1 submits 1 value; expect clients done within 5s; acceptors keep 20 KiB; restart acceptor 2; \
+         client 2 submits 500 values of 1200 bytes at 1000/s; expect clients done within 9s; pass 6s; \
+         client 3 submits 100 values of 1200 bytes at 1000/s; expect clients done within 9s; restart proposer 1; \
+         pass 2s; start learner 1; expect 601 delivered within 9s"
+            .into()
+    };
+    sweep(4, script);
+}
+
 /// The leader that should send the pieces is dead, so the next one must ask the acceptors.
 #[test]
 fn a_proposer_that_reads_a_checkpoint_when_the_leader_dies_leads() {

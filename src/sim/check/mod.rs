@@ -340,6 +340,9 @@ impl Checker {
                     let from = core::mem::replace(&mut role.checked_until, acceptor.complete_until());
                     self.logs[at].check_complete(role.me, acceptor, from)?;
                     self.logs[at].controls.check_trimming(role.me, acceptor.store().kept_from())?;
+                    if role.keeps_only_copy {
+                        self.logs[at].controls.check_only_copy(role.me, acceptor.store().kept_from())?;
+                    }
                     volume.map_or(Ok(()), |volume| role.kept.check(role.me, acceptor, volume))?;
                     role.life = acceptor.life();
                 }

@@ -144,6 +144,12 @@ impl Store {
         (self.memory.appended + self.repairs.appended).saturating_add(places)
     }
 
+    /// Bytes that the proposals take in memory.
+    #[inline]
+    pub fn proposal_bytes(&self) -> usize {
+        self.memory.allocated
+    }
+
     /// Bytes of all proposals that were ever stored.
     #[inline]
     pub fn appended(&self) -> u64 {

@@ -266,3 +266,17 @@ fn a_write_waits_for_the_end_of_a_burst_but_not_for_a_lost_packet() {
     assert_eq!(bench.fire_next_timer(Nanos::MAX), Some(MS));
     assert!(bench.turn().iter().any(|packet| packet.contains("2b")) && !bench.role.awaits_burst());
 }
+
+#[test]
+fn an_acceptor_that_lags_far_holds_a_bounded_backlog_of_proposals() {
+    let mut memory = Memory::default();
+    memory.recall(LogRecord::Membership(standing()));
+    let (mut bench, text) = (Bench::caching(memory, false, 1 << 20), "x".repeat(1300));
+    for instance in 10_000..70_000 {
+        bench.propose(ballot(1, P1), instance, instance, &text);
+    }
+    let held = bench.role.store().proposal_bytes();
+    assert!((crate::limits::BACKLOG..crate::limits::BACKLOG + (4 << 20)).contains(&held), "{held}");
+    bench.propose(ballot(1, P1), 0, 0, &text);
+    assert!(bench.accepted(0).is_some() && bench.accepted(69_999).is_none());
+}

@@ -8,6 +8,9 @@ use crate::protocol::safety::ranges::first_ranges;
 use crate::protocol::{Nanos, Outbox, To};
 use wire::{Checkpoint, OnlyCopy, ProcessStatus, RANGES_MAX, Range, Retention, Role};
 
+/// How often the same instance is refused before an acceptor gives it up.
+const REFUSALS: u8 = 4;
+
 impl AcceptorState {
     pub(super) fn complete_more(&mut self) {
         self.begin_with_checkpoint();
@@ -75,7 +78,7 @@ impl AcceptorState {
 
     pub(super) fn forget_checkpoints(&mut self) {
         self.checkpoints.clear();
-        self.wanted = None;
+        (self.wanted, self.refusals) = (None, None);
     }
 
     /// Tells what it keeps of the log.
@@ -90,12 +93,21 @@ impl AcceptorState {
     }
 
     /// Another acceptor tells that it has trimmed what this one lacks. Then this one wants to begin
-    /// with that one's oldest checkpoint.
+    /// with that one's oldest checkpoint. Each request goes to another acceptor, so it first asks a few times.
     pub fn hears_checkpoint(&mut self, body: &Checkpoint) {
         self.lost.trim(body.kept_from.get()); // it asked for that in vain
         if let Some(oldest) = CheckpointPlace::oldest(body).filter(|oldest| oldest.at > self.complete)
             && self.wanted.is_none_or(|wanted| wanted.at < oldest.at)
         {
+            let first = self.gap().first;
+            let (count, oldest) = match self.refusals.take().filter(|(refused, ..)| *refused == first) {
+                Some((_, count, before)) => (count + 1, if before.at < oldest.at { before } else { oldest }),
+                None => (1, oldest),
+            };
+            if count < REFUSALS {
+                self.refusals = Some((first, count, oldest));
+                return;
+            }
             self.wanted = Some(oldest);
             self.complete_more();
         }

@@ -14,7 +14,7 @@ mod patience;
 mod request_pace;
 mod request_size;
 
-use crate::limits::{MS, US};
+use crate::limits::{CATCH_UP_MAX, MS, US};
 use crate::protocol::random::Random;
 use crate::protocol::transport::sending::rto::PROBE_PACKETS;
 use crate::protocol::{Nanos, Notice, Outbox};
@@ -124,8 +124,10 @@ impl SingleRequests {
         }
         let network = if bounds.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
         let (is_lossy, extra) = (self.is_lossy(now, out), self.patience.extra(now, frontier));
-        // On a lossy path, a copy is mostly the repair that another process has asked for.
-        self.delay = network + if is_lossy { 0 } else { extra } + self.request_size.backoff;
+        // On a lossy path, a copy is mostly the repair that another process has asked for. But whoever is far behind is
+        // served alone, and its holes may come from its own copies.
+        let shares_repairs = is_lossy && known - frontier <= CATCH_UP_MAX;
+        self.delay = network + if shares_repairs { 0 } else { extra } + self.request_size.backoff;
         if self.flows {
             // Recent round trips include the queue of the answers, which would then justify itself.
             self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
