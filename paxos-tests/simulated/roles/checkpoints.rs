@@ -167,15 +167,17 @@ fn a_full_disk_makes_clients_wait_until_a_keep_line_releases_the_only_copy() {
 
 #[test]
 fn a_late_learner_gets_what_a_majority_keeps() {
-    let script = |_| {
-        "checkpoints every 16 instances; acceptors keep 100000 KiB; 3 durable acceptors; 1 proposer; \
-         client 1 submits 1 value; expect clients done within 5s; acceptors keep 20 KiB; restart acceptor 2; \
-         client 2 submits 500 values of 1200 bytes at 1000/s; expect clients done within 9s; pass 6s; \
-         client 3 submits 100 values of 1200 bytes at 1000/s; expect clients done within 9s; restart proposer 1; \
-         pass 2s; start learner 1; expect 601 delivered within 9s"
-            .into()
-    };
-    sweep(4, script);
+    let before = "checkpoints every 16 instances; acceptors keep 90000 KiB; 3 durable acceptors; 1 proposer; \
+                  client 1 submits 1 value; expect clients done within 5s; acceptors keep 20 KiB; restart acceptor 2; \
+                  client 2 submits 500 values of 1200 bytes at 1000/s; expect clients done within 9s; pass 6s; \
+                  client 3 submits 100 values of 1200 bytes at 1000/s; expect clients done within 9s; \
+                  restart proposer 1; pass 2s";
+    for seed in 1..=3 {
+        let repairs = |script: &str| crate::run_seed(seed, script).sent(wire::Kind::Repair);
+        let fetched =
+            repairs(&format!("{before}; start learner 1; expect all delivered within 9s")) - repairs(before);
+        assert!(fetched > 450, "seed {seed}: {fetched} repairs");
+    }
 }
 
 /// The leader that should send the pieces is dead, so the next one must ask the acceptors.
