@@ -54,8 +54,10 @@ impl Ending<'_> {
             return Vec::new();
         }
         let (waits, (positions, stuck)) = (self.waits(), self.learners());
+        let leader = &self.log.leader;
         // An idle leader sends little, so a short capture may lack it.
-        let lacks_leader = !self.has_leader() && (self.log.leader.has_resigned || now_ns >= SILENCE_NS);
+        let lacks_leader = !self.has_leader() && (leader.has_resigned || now_ns >= SILENCE_NS)
+            || self.is_gone(leader.process()) && now_ns - leader.heard_ns >= SILENCE_NS;
         // A stall concerns only the instances that are not decided yet.
         let is_stalled = (lacks_leader || !waits.is_empty() || self.overdue_instance().is_some())
             && filter.instances.is_none_or(|wanted| wanted.last >= self.log.horizon);
@@ -97,6 +99,10 @@ impl Ending<'_> {
             let has_ended = known.has_said_farewell || known.has_trace_ended;
             self.roster.now_ns - known.heard_ns < if has_ended { WAIT_NS } else { SILENCE_NS }
         })
+    }
+
+    fn is_gone(&self, process: SenderId) -> bool {
+        !self.is_present(process) && self.roster.processes.get(&process).is_some_and(|one| one.is_followed)
     }
 
     /// Whether a proposer has led, and has not given up. One that resigns because it is stopped shows no fault.
@@ -217,11 +223,9 @@ impl Ending<'_> {
     /// Who runs at the end, and who has fallen silent. Servers come first, because a stall is up to them.
     fn heard(&self) -> String {
         let roles = [Role::Acceptor, Role::Proposer, Role::Learner, Role::Client];
-        let of_role =
-            |role| self.roster.processes.keys().copied().filter(move |process| process.role == role);
-        let (present, gone): (Vec<_>, Vec<_>) =
-            roles.into_iter().flat_map(of_role).partition(|process| self.is_present(*process));
-        match (names(&present), names(&gone)) {
+        let mut gone = Vec::from_iter(self.roster.processes.keys().copied().filter(|one| self.is_gone(*one)));
+        gone.sort_by_key(|process| roles.iter().position(|role| *role == process.role));
+        match (names(&roles.map(|role| self.present(role)).concat()), names(&gone)) {
             (present, gone) if gone.is_empty() => present,
             (present, gone) if present.is_empty() => format!("no longer {gone}"),
             (present, gone) => format!("{present}, but no longer {gone}"),
@@ -254,12 +258,12 @@ impl Ending<'_> {
     /// What a decision lacks: a leader, a majority, or both.
     fn cause(&self) -> String {
         let (leader, proposers) = (&self.log.leader, self.present(Role::Proposer));
-        let is_led = self.has_leader() && proposers.contains(&leader.process());
-        let lacking_leader = match (is_led, proposers.is_empty()) {
-            (true, _) => None,
-            (false, true) => Some("no proposer is heard".to_owned()),
-            (false, false) => Some("no proposer leads".to_owned()),
-        };
+        let is_led = self.has_leader() && !leader.denies_leading && proposers.contains(&leader.process());
+        let lacking_leader = (!is_led).then(|| match Role::ALL.map(|role| self.present(role)).concat()[..] {
+            _ if !proposers.is_empty() => "no proposer leads".to_owned(),
+            [one] if self.roster.processes.len() > 1 => format!("no proposer is heard; {one} may be deaf"),
+            _ => "no proposer is heard".to_owned(),
+        });
         let unvoted = self.overdue_instance().filter(|_| is_led);
         let lacking_majority = self
             .minority(&if is_led { vec![leader.process()] } else { proposers })
@@ -278,19 +282,21 @@ impl Ending<'_> {
     /// The evidence that none of these proposers can get a majority. Their own word counts most, because a
     /// capture may show acceptors that they do not hear, or lack some that they do.
     fn minority(&self, proposers: &[SenderId]) -> Option<String> {
-        let Roster { views, acceptors, now_ns, .. } = self.roster;
+        let Roster { views, acceptors, acceptors_min, now_ns, .. } = self.roster;
         let views = proposers.iter().filter_map(|process| Some((process, views.get(&process.id)?)));
         let best = views
             .filter(|(_, view)| now_ns - view.time_ns < SILENCE_NS)
             .min_by_key(|(_, view)| std::cmp::Reverse(view.voters));
         let present = self.present(Role::Acceptor);
         match (best, *acceptors) {
-            (Some((process, view)), all) if view.voters <= all.unwrap_or(0) / 2 => {
-                let heard = match all {
-                    Some(all) => format!("{process} hears {} of {all} acceptors", view.heard),
-                    None => format!("{process} hears {} acceptor{}", view.heard, plural(view.heard as u64)),
+            (Some((process, view)), all) if view.voters <= all.unwrap_or(*acceptors_min) / 2 => {
+                let (count, sort) = view.heard.map_or((view.voters, "voting "), |heard| (heard, ""));
+                let at_least = (*acceptors_min > count).then(|| format!("at least {acceptors_min}"));
+                let heard = match all.map(|all| all.to_string()).or(at_least) {
+                    Some(all) => format!("{process} hears {count} of {all} {sort}acceptors"),
+                    None => format!("{process} hears {count} {sort}acceptor{}", plural(count as u64)),
                 };
-                Some(match view.heard - view.voters {
+                Some(match count - view.voters {
                     0 => heard,
                     _ if view.voters == 0 => format!("{heard}, which cannot vote without more of the others"),
                     blank => format!("{heard}, and {blank} of them cannot vote yet"),

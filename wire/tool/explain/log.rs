@@ -84,6 +84,8 @@ pub struct Leadership {
     /// When it last offered the lead to another proposer.
     pub offered_ns: Option<i128>,
     pub has_resigned: bool,
+    /// Its latest ack says that it does not lead. Unlike a resignation, that may pass within the ballot.
+    pub denies_leading: bool,
 }
 
 impl Leadership {
@@ -97,6 +99,8 @@ impl Leadership {
             self.heard_ns = time_ns;
             if outline.kind == Kind::Heartbeat && outline.header.flags & OFFER == OFFER {
                 self.offered_ns = Some(time_ns);
+            } else if outline.kind == Kind::Ack {
+                self.denies_leading = outline.header.flags & flags::LEADING == 0;
             }
         }
     }

@@ -4,7 +4,7 @@ use crate::dump::SenderId;
 use crate::facts::EntryId;
 use crate::outline::Outline;
 use std::collections::BTreeMap;
-use wire::{AckRecord, Body, HelloMeaning, Packet, Range, Role, SessionStatus, level, traits};
+use wire::{AckRecord, Body, HelloMeaning, Kind, Packet, Range, Role, SessionStatus, level, traits};
 
 /// A wait is worth a line and a cause after this time, ns. A healthy cluster answers much sooner.
 pub const WAIT_NS: i128 = 1_000_000_000;
@@ -15,10 +15,12 @@ pub struct Roster {
     pub processes: BTreeMap<SenderId, Presence>,
     /// The latest session of each client.
     pub sessions: BTreeMap<u16, Session>,
-    /// By proposer: what it last told a client about the acceptors.
+    /// By proposer: what it last said about the acceptors.
     pub views: BTreeMap<u16, AcceptorView>,
     /// How many acceptors there are. Only a member of a log says that.
     pub acceptors: Option<usize>,
+    /// The most acceptors that an ack has named.
+    pub acceptors_min: usize,
     /// The time of the latest packet.
     pub now_ns: i128,
     /// When a batch that the capture lacks was last decided. It may hold any entry that was submitted before.
@@ -33,6 +35,8 @@ pub struct Presence {
     /// A few packets follow a farewell, so it holds for the whole incarnation.
     pub has_said_farewell: bool,
     pub has_trace_ended: bool,
+    /// The capture lies where its regular packets pass, so its silence means something.
+    pub is_followed: bool,
     /// It is no plain learner, so it may report only what it has saved.
     pub is_replica: bool,
 }
@@ -50,11 +54,11 @@ pub struct Session {
     pub submitted_ns: i128,
 }
 
-/// How many acceptors a proposer hears, and how many of those can vote.
+/// How many acceptors a proposer hears, and how many of those can vote. A status has only the voters.
 #[derive(Clone, Copy)]
 pub struct AcceptorView {
     pub time_ns: i128,
-    pub heard: usize,
+    pub heard: Option<usize>,
     pub voters: usize,
 }
 
@@ -79,6 +83,11 @@ impl Roster {
         }
         process.has_said_farewell &= process.number.0 == sender.incarnation;
         (process.number, process.heard_ns, process.has_trace_ended) = (number, time_ns, false);
+        process.is_followed |= match outline.kind.whole() {
+            Kind::Submit | Kind::Report | Kind::ProcessStatus => true,
+            Kind::Hello | Kind::Ack | Kind::Admission => sender.role == Role::Acceptor,
+            _ => matches!(sender.role, Role::Acceptor | Role::Proposer),
+        };
         match packet.map(|packet| packet.body) {
             Some(Body::Hello(hello, _)) => {
                 process.has_said_farewell |= hello.ends(sender);
@@ -88,7 +97,17 @@ impl Roster {
             }
             Some(Body::Ack(body, _)) => {
                 let [heard, blank] = [body.heard, body.blank].map(|bits| bits.get().count_ones() as usize);
-                self.views.insert(sender.id, AcceptorView { time_ns, heard, voters: heard - blank });
+                self.acceptors_min = self.acceptors_min.max(heard);
+                let (heard, voters) = (Some(heard), heard - blank);
+                self.views.insert(sender.id, AcceptorView { time_ns, heard, voters });
+            }
+            Some(Body::ProcessStatus(body)) if sender.role == Role::Proposer => {
+                let voters = body.heard.get().count_ones() as usize;
+                // A recent ack that agrees says more.
+                let known = self.views.get(&sender.id).filter(|view| time_ns - view.time_ns < 2 * WAIT_NS);
+                if known.is_none_or(|view| view.voters != voters) {
+                    self.views.insert(sender.id, AcceptorView { time_ns, heard: None, voters });
+                }
             }
             Some(Body::Phase1b(_, lives, _) | Body::Phase2b(_, lives, _) | Body::JoinAnswer(_, lives))
                 if !lives.is_empty() =>

@@ -110,7 +110,7 @@ impl Scene {
 
     pub fn acknowledge(&mut self, until: u64) -> &mut Scene {
         let body = Ack { heard: 0b111.into(), ..Ack::new_zeroed() };
-        self.send((Role::Proposer, 1), 0, &body, &[acknowledgement(7, until).as_bytes()])
+        self.send((Role::Proposer, 1), flags::LEADING, &body, &[acknowledgement(7, until).as_bytes()])
     }
 
     /// The capture of it, with every packet encrypted.

@@ -7,6 +7,7 @@
 use super::Detail;
 use super::event::Event;
 use super::step::{SentPacket, Step};
+use crate::addresses::Audience;
 use crate::capture::{Direction, omits_packets};
 use crate::dump::SenderId;
 use crate::outline::Outline;
@@ -192,7 +193,8 @@ impl Traces {
 
     /// Expects a packet in the trace of each process that receives at its destination. Its loss is reported
     /// only if it is described.
-    pub fn expect(&mut self, sighting: &Sighting, outline: &Outline, described: Option<SentPacket>) {
+    pub fn expect(&mut self, sighting: &Sighting, audience: Audience, described: Option<SentPacket>) {
+        let Some(outline) = &sighting.outline else { return };
         let (destination, Outline { sender, sequence, .. }) = (sighting.datagram.destination, *outline);
         let (path, incarnation) = ((SenderId::from(sender), destination), sender.incarnation);
         if self.traces.is_empty()
@@ -202,8 +204,14 @@ impl Traces {
         }
         let sent = self.sent.entry(path).or_insert_with(|| SequenceWindow::new(incarnation));
         if sent.see(incarnation, sequence) == Novelty::New {
-            let listens = |trace: &&mut Trace| trace.end.is_none() && trace.addresses.contains(&destination);
-            for trace in self.traces.iter_mut().filter(listens) {
+            let roles = if let Audience::Roles(roles) = audience { roles } else { &[] };
+            // A group may be blocked from the start. A process that knows the sender belongs to its cluster.
+            let listens = |trace: &&mut Trace| {
+                trace.addresses.contains(&destination)
+                    || trace.owner.is_some_and(|owner| roles.contains(&owner.process(Role::Proposer).role))
+                        && trace.links.get(&path.0).is_some_and(|link| link.first.is_some())
+            };
+            for trace in self.traces.iter_mut().filter(|trace| trace.end.is_none()).filter(listens) {
                 trace.count_unheard(outline, sighting.time_ns);
                 described.into_iter().for_each(|packet| trace.expect(packet, destination));
             }

@@ -36,7 +36,7 @@ impl Interpreter<'_> {
             let is_wanted = sighting.wanted
                 || self.events.iter().any(|event| !event.is_hidden && event.receiver.is_some());
             let packet = is_wanted.then(|| self.describe(sighting, &outline)).flatten();
-            self.traces.expect(sighting, &outline, packet);
+            self.traces.expect(sighting, self.addresses.audience(sighting.datagram.destination), packet);
         }
         for finding in found {
             match finding {

@@ -150,3 +150,74 @@ fn a_crowd_of_learners_takes_few_lines() {
     let one = ending(&scene, Filter { from, ..Filter::default() });
     assert_eq!(one, ["position L99 had delivered 50 of 50 instances"]);
 }
+
+#[test]
+fn a_client_learns_from_the_acks_that_its_leader_has_lost_the_majority() {
+    let (mut scene, pear) = (Scene::default(), lines_of("pear\n"));
+    for (flags, heard) in [(flags::LEADING, 0b111), (0, 0b1)] {
+        let ack = Ack { ballot: FIRST.into(), heard: heard.into(), blank: 0.into() };
+        scene.after(2_000_000).submit(0, &pear).send((Role::Proposer, 1), flags, &ack, &[]);
+    }
+    assert_eq!(
+        ending(&scene, Filter::default())[2],
+        "stalled no proposer leads, and there is no majority: P1 hears 1 of at least 3 acceptors"
+    );
+}
+
+#[test]
+fn a_process_that_has_only_greeted_is_not_missed() {
+    let (mut scene, hello) = (Scene::default(), Hello::new_zeroed());
+    scene.send((Role::Learner, 1), 0, &hello, &[]).report(2, 0).after(6_000_000);
+    scene.send((Role::Acceptor, 1), 0, &hello, &[]);
+    assert!(ending(&scene, Filter::default()).contains(&"heard A1, but no longer L2".into()));
+}
+
+#[test]
+fn a_proposers_status_shows_that_it_hears_no_acceptor() {
+    let mut scene = Scene::default();
+    let status = wire::ProcessStatus { period_ms: 1000.into(), ..wire::ProcessStatus::new_zeroed() };
+    for _ in 0..2 {
+        scene.send((Role::Proposer, 1), 0, &status, &[]).after(6_000_000);
+    }
+    assert_eq!(
+        ending(&scene, Filter::default())[1],
+        "stalled no proposer leads, and there is no majority: P1 hears 0 voting acceptors"
+    );
+}
+
+#[test]
+fn a_group_that_a_trace_never_hears_has_losses() {
+    let mut scene = Scene::default();
+    scene.send((Role::Acceptor, 1), 0, &Hello::new_zeroed(), &[]).vote(1, FIRST, 0..1);
+    for _ in 0..4 {
+        scene.after(1_000_000).send((Role::Proposer, 1), 0, &Heartbeat::new_zeroed(), &[]);
+    }
+    let files = [scene.run.whole(), scene.run.pcap(0, usize::MAX, |at| at != 1)];
+    for (name, listens) in [("P1.pcap", true), ("A2.pcap", false)] {
+        let mut inputs = inputs(&files);
+        inputs[1].name = name.into();
+        let text = explained_with(inputs, ExplainOptions::default()).text;
+        assert_eq!(text.contains(" lost "), listens, "{text}");
+    }
+}
+
+#[test]
+fn a_silent_leader_is_missed_although_nothing_waits() {
+    let mut scene = Scene::default();
+    scene.watermark(FIRST, 0).after(4_000_000).report(1, 0);
+    assert_eq!(ending(&scene, Filter::default()).len(), 1);
+    assert_eq!(
+        ending(scene.after(2_000_000).report(1, 0), Filter::default())[1..],
+        ["heard L1, but no longer P1", "stalled no proposer is heard; L1 may be deaf"]
+    );
+    assert_eq!(ending(scene.report(2, 0), Filter::default())[2], "stalled no proposer is heard");
+}
+
+#[test]
+fn an_idle_client_does_not_miss_its_leader() {
+    let (mut scene, ack) = (Scene::default(), Ack { ballot: FIRST.into(), ..Ack::new_zeroed() });
+    scene.send((Role::Proposer, 1), flags::LEADING, &ack, &[]).after(6_000_000);
+    assert!(
+        ending(scene.send((Role::Client, 1), 0, &Hello::new_zeroed(), &[]), Filter::default()).is_empty()
+    );
+}
