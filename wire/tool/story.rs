@@ -50,6 +50,7 @@ pub struct StoryScope {
     earlier_starts: Vec<Option<u64>>,
     /// How many values match the text as well as this one.
     matches: usize,
+    values_before: usize,
     /// Some packets cannot be read without a key.
     is_sealed: bool,
     /// A batch that may hold the subject is cut, so entries and instances cannot be matched.
@@ -103,8 +104,8 @@ pub fn find(inputs: Vec<CaptureInput>, subject: Subject, host: &mut dyn Host) ->
     match subject {
         Subject::Text(_) => {
             if let Some(value) = search.and_then(|search| search.found) {
-                (found.entries, found.instances, found.matches) =
-                    (value.entries, value.instances, value.matches.len());
+                (found.entries, found.instances) = (value.entries, value.instances);
+                (found.matches, found.values_before) = (value.matches.len(), value.at);
             }
         }
         Subject::Instance(instance) => drop(found.instances.insert(instance)),
@@ -152,7 +153,7 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
     interpreter.ending().for_each(|event| lines.add(event));
     std::iter::from_fn(|| lines.release(0)).for_each(|line| line.print(&mut text.0, false));
     if !times.is_about_subject {
-        let subject = match subject {
+        let name = match subject {
             Subject::Text(value) => format!("the value {}", quoted(value)),
             Subject::Instance(instance) => format!("instance {instance}"),
             Subject::Value { client, number } => format!("entry {number} of client {client}"),
@@ -160,12 +161,13 @@ pub fn tell(inputs: Vec<CaptureInput>, subject: Subject, found: &StoryScope, hos
         let cause = match found {
             StoryScope { is_sealed: true, .. } => "can be read without --key FILE",
             StoryScope { is_cut: true, .. } => "can be read, but the capture has cut batches",
+            _ if let Subject::Text(_) = subject => "is in the capture; only the beginnings of values match",
             _ => "is in the capture",
         };
-        return format!("nothing about {subject} {cause}\n{}", text.0);
+        return format!("nothing about {name} {cause}\n{}", text.0);
     }
     writeln!(text);
-    found.write_places(&mut text, subject);
+    found.write_places(&mut text, subject, &times);
     times.write(&mut text, subject, found);
     if captures > 1 {
         writeln!(
@@ -215,19 +217,24 @@ impl StoryScope {
     }
 
     /// Writes the instances and entries that contain a value.
-    fn write_places(&self, to: &mut TextBuffer, subject: Subject) {
+    fn write_places(&self, to: &mut TextBuffer, subject: Subject, times: &StepTimes) {
         let (Subject::Text(_) | Subject::Value { .. }, Some((client, _, number))) =
             (subject, self.entries.first())
         else {
             return;
         };
-        let place = match (self.instances.first().zip(self.instances.last()), self.instances.len()) {
+        let kept = &self.instances - &times.abandoned;
+        let place = match (kept.first().zip(kept.last()), kept.len()) {
+            (None, _) if let Some(last) = self.instances.last() => format!("abandoned in instance {last}"),
             (None, _) if self.is_cut => "its instance is unknown, because the capture has cut batches".into(),
             (None, _) => "in no instance that the capture shows".into(),
             (Some((first, _)), 1) => format!("in instance {first}"),
             (Some((first, last)), count) => format!("in {count} instances, from {first} to {last}"),
         };
         writeln!(to, "Client {client}, entry {number}: {place}");
+        if let (Subject::Text(text), 1..) = (subject, self.values_before) {
+            writeln!(to, "Value {} of that entry matches {}.", self.values_before + 1, quoted(text));
+        }
         if self.entries.len() > 1 {
             writeln!(to, "Its last value goes on: it takes {} entries", self.entries.len());
         }

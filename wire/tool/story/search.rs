@@ -27,6 +27,7 @@ struct ValueHead {
 
 pub struct FoundValue {
     is_equal: bool,
+    pub at: usize,
     pub entries: BTreeSet<EntryId>,
     pub instances: BTreeSet<u64>,
     /// The values that match as well as it does, itself included: the entry in which each ends, and its place there.
@@ -96,7 +97,8 @@ impl<'a> TextSearch<'a> {
                     (head.first_entry..=last.2).map(|number| (last.0, last.1, number)).collect();
                 let instances =
                     entries.iter().filter_map(|id| self.places.get(id)).flatten().copied().collect();
-                self.found = Some(FoundValue { is_equal, entries, instances, matches: [(last, at)].into() });
+                let matches = [(last, at)].into();
+                self.found = Some(FoundValue { is_equal, at, entries, instances, matches });
             }
         }
     }

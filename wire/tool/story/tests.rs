@@ -73,7 +73,11 @@ fn a_value_is_found_by_its_text_and_followed_to_its_ack_and_each_delivery() {
     assert_tells(&scene, Subject::Text(b"pea"), &["entry 0: in instance 0", "first of 3 values"]);
     let late = story_of(scene.run.pcap(0, usize::MAX, |at| at >= 12), Subject::Text(b"pear"));
     assert!(late.contains("first of 2 values"), "the capture lacks the entry before: {late}");
-    assert_tells(&scene, Subject::Text(b"le"), &["nothing about the value \"le\" is in the capture"]);
+    assert_tells(
+        &scene,
+        Subject::Text(b"le"),
+        &["nothing about the value \"le\" is in", "only the beginnings"],
+    );
     assert_tells(&scene, Subject::Text(b"\x1b[2J"), &[r#"the value "\u{1b}[2J" is"#]);
 }
 
@@ -167,4 +171,30 @@ fn of_cut_packets_the_beginning_is_told() {
     assert!(value.contains("submit    [cut from the capture]") && !value.contains("shows no 2a"), "{value}");
     assert!(story(Subject::Instance(1)).contains("has cut the batch that would identify the submit"));
     assert!(story(Subject::Value { client: 1, number: 9 }).starts_with("nothing about entry 9"));
+}
+
+#[test]
+fn a_value_is_abandoned_if_its_instance_decides_another_and_nobody_proposes_it_again() {
+    let (mut scene, fig) = (Scene::default(), Subject::Text(b"fig"));
+    scene.propose(FIRST, 1, &lines_of("fig\n")).vote(1, FIRST, 1..2);
+    let mut decide = |instance, client, text: &[u8]| {
+        let entry = EntryHeader { ends: 1.into(), ..EntryHeader::new(client, 7, 1, text.len()) };
+        scene.send((Role::Proposer, 2), 0, &Phase2a::new(instance, 0, 2), &[entry.as_bytes(), text]);
+        scene.vote(2, SECOND, instance..instance + 1).vote(3, SECOND, instance..instance + 1);
+        story_of(scene.run.whole(), fig)
+    };
+    let story = decide(1, 2, b"plum\n");
+    assert!(
+        story.contains("entry 1: abandoned in instance 1\n") && !story.contains("no decision"),
+        "{story}"
+    );
+    let story = decide(2, 1, b"fig\n");
+    assert!(story.contains("entry 1: in instance 2\n") && story.contains(" s  2a → decision"), "{story}");
+}
+
+#[test]
+fn a_value_deep_in_its_batch_is_named() {
+    let (mut scene, numbers) = (Scene::default(), String::from_iter((1..=99).map(|n| format!("{n}\n"))));
+    scene.decide(0, &lines_of(&numbers));
+    assert_tells(&scene, Subject::Text(b"50"), &[r#"Value 50 of that entry matches "50"."#]);
 }

@@ -4,7 +4,7 @@ use super::{StoryScope, Subject};
 use crate::explain::{Event, Interpreter, Occurrence, Step};
 use crate::facts::EntryId;
 use crate::text::{RelativeTime, TextBuffer};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use wire::Ballot;
 
@@ -21,6 +21,8 @@ pub struct StepTimes {
     /// By learner.
     delivered: BTreeMap<u16, i128>,
     first_repair: Option<i128>,
+    /// The instances that have decided a batch without any entry of the subject.
+    pub abandoned: BTreeSet<u64>,
 }
 
 #[derive(Default)]
@@ -56,6 +58,10 @@ impl StepTimes {
                 let proposal = self.proposals.entry((instances.first, ballot)).or_default();
                 if let Some(batch) = interpreter.batch(instances.first, ballot) {
                     proposal.entries = batch.entries.clone();
+                    let has_subject = batch.entries.iter().any(|entry| scope.entries.contains(entry));
+                    if matches!(event.step, Step::Decided { .. }) && batch.digest.is_some() && !has_subject {
+                        self.abandoned.insert(instances.first);
+                    }
                 }
                 match event.step {
                     Step::Accept { .. } => proposal.proposed.get_or_insert(time_ns),
@@ -132,6 +138,9 @@ impl StepTimes {
                 None => writeln!(to, "{:>12}    {from} → {until}: the capture {lack} {lacking}", "?"),
             }
         };
+        if !self.abandoned.is_empty() && self.abandoned == scope.instances && quorum.is_none() {
+            return step(steps[0], steps[1]);
+        }
         steps.windows(2).for_each(|pair| step(pair[0], pair[1]));
         step(steps[0], steps[3]);
         for (learner, at) in &self.delivered {
