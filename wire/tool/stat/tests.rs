@@ -65,6 +65,8 @@ fn a_wait_for_a_leader_or_a_majority_shows_although_it_never_ends() {
     let stat = counted(&[scene.run.whole()]);
     assert_eq!(object(&stat)["longest_retries"], expected);
     assert_eq!(text(&stat).matches(" 3.00 s\n").count(), 2, "{}", text(&stat));
+    let longer = text(&counted(&[scene.submit(0, &lines_of("")).run.whole()]));
+    assert!(longer.find(" 4.00 s\n").expect("the question") < longer.find(" 3.00 s\n").expect("the accept"));
 }
 
 #[test]

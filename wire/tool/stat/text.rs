@@ -134,8 +134,9 @@ fn retries(stat: &Stat) -> String {
         let from = format!("{} s", RelativeTime(retries.from_ns));
         vec![name.to_owned(), retries.sender.to_string(), from, short(retries.lasted_ns)]
     };
-    let rows: Vec<Cells> = stat.hops.longest_retries.iter().map(row).collect();
-    table(&["longest retries", "sender", "from", "lasted"], &rows)
+    let mut longest = Vec::from_iter(&stat.hops.longest_retries);
+    longest.sort_by_key(|(_, retries)| -retries.lasted_ns);
+    table(&["longest retries", "sender", "from", "lasted"], &Vec::from_iter(longest.into_iter().map(row)))
 }
 
 /// A row for each distribution that is not empty.
