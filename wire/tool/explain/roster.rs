@@ -101,7 +101,7 @@ impl Roster {
                 let (heard, voters) = (Some(heard), heard - blank);
                 self.views.insert(sender.id, AcceptorView { time_ns, heard, voters });
             }
-            Some(Body::ProcessStatus(body)) if sender.role == Role::Proposer => {
+            Some(Body::ProcessStatus(body, _)) if sender.role == Role::Proposer => {
                 let voters = body.heard.get().count_ones() as usize;
                 // A recent ack that agrees says more.
                 let known = self.views.get(&sender.id).filter(|view| time_ns - view.time_ns < 2 * WAIT_NS);
