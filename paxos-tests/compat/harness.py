@@ -29,7 +29,7 @@ RELEASES = {
 }
 PREVIOUS_VERSION = list(RELEASES)[-1]
 PREVIOUS = RELEASES[PREVIOUS_VERSION]
-# The protocol level at which a stored log stays during a test, and those of the releases whose logs have a lower one.
+# The protocol level that a stored log keeps during a test, and those of the releases that write a lower one.
 LEVEL, LOWER_LEVELS = 6, {"0.2.0": 1, "0.3.0": 2, "0.4.0": 3, "0.5.0": 4, "0.6.0": 5}
 MULTICAST = """\
 clients 239.0.0.1 5000

@@ -168,7 +168,8 @@ class Rolling(unittest.TestCase):
             wait_for("the date of the raise", lambda: status(cluster)["rises_at"])
 
             def values(query, **headers):
-                return urlopen(Request(f"http://{address}/v1/values?{query}", headers=headers), timeout=TIMEOUT)
+                request = Request(f"http://{address}/v1/values?{query}", headers=headers)
+                return urlopen(request, timeout=TIMEOUT)
 
             first = json.load(values("limit=1", **{"Paxos-Checksum": "none"}))
             with self.assertRaisesRegex(HTTPError, "410"):

@@ -640,7 +640,7 @@ def went_back(build: Path, archive: Path) -> None:
 
 
 def failed(build: Path, archive: Path) -> None:
-    """A service with the notes of two failed commands, one before its snapshot and one after it, and an archive."""
+    """A service with one failed command before its snapshot and one after it, and an archive of both."""
     with Cluster() as cluster:
         cluster.init(build, 1)
         cluster.start(build, "node", 1)

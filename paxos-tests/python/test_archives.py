@@ -62,7 +62,8 @@ def test_a_replay_stops_at_a_point_a_condition_or_a_bug(
     assert run("history", "backup", "--after", str(positions[3])) == ""
     log, instance, index = str(positions[3]).split(".", 2)
     other_history = f"{str(positions[3]).rpartition('.')[0]}.{'1' * 16}"
-    for mistake in ([f"{log}.{instance}000.{index}"], [other_history], [str(positions[2]), "--until", str(positions[1])]):
+    backwards = [str(positions[2]), "--until", str(positions[1])]
+    for mistake in ([f"{log}.{instance}000.{index}"], [other_history], backwards):
         with pytest.raises(subprocess.CalledProcessError, match="exit status 66"):
             run("history", "backup", "--after", *mistake)
 

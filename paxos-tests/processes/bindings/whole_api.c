@@ -21,8 +21,8 @@
 #define IS(value, text) ((value).length == strlen(text) && !memcmp((value).bytes, text, strlen(text)))
 enum { LONG = 30000, CALLS = 1000, PADDING = 100000, MIB = 1 << 20 };
 
-/* Callers allocate these, so they cannot grow. */
-_Static_assert(sizeof(paxos_status) == 96 && sizeof(paxos_member) == 280 && PAXOS_MEMBERS_MAX == 15, "sizes");
+/* Callers allocate these, so they grow only with the soname. */
+_Static_assert(sizeof(paxos_status) == 112 && sizeof(paxos_member) == 280 && PAXOS_MEMBERS_MAX == 15, "sizes");
 
 static const char CONF[] = "acceptors unicast 1=127.0.0.1:7200\nproposers unicast 1=127.0.0.1:7201\n"
                            "clients unicast\nlearners unicast\nheartbeat 20ms\nsuspect 500ms\ndata none\n";

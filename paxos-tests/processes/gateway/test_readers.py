@@ -112,7 +112,7 @@ class Digests(unittest.TestCase):
         request(self.near, "/v1/values", b'{"value":"a"}\n{"value":"b"}', MANY)
         lines = request(self.far, "/v1/values?limit=3").lines()
         for port in self.near, self.far:
-            for line, following in zip(lines, "ab"):
+            for line, following in zip(lines[:2], "ab", strict=True):
                 place, digest = line["position"].rsplit(".", 1)
                 for position in line["position"], place:
                     self.assertEqual(resume(port, position).lines()[0]["value"], following)

@@ -231,7 +231,9 @@ class Adapter:
         with self.lock:
             try:
                 last = self.machine.position()
-                return None if last is None else _checked(last if isinstance(last, Position) else Position(*last))
+                if last is None:
+                    return None
+                return _checked(last if isinstance(last, Position) else Position(*last))
             except BaseException as error:
                 self.fail("position", error)
 

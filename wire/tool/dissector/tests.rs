@@ -71,7 +71,7 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
         "tag" | "cluster" | "log" | "incarnation" | "session" | "life" | "answered" | "joiner" | "former"
         | "remembers" | "remembered" | "holds" | "acceptor_ids" | "digest" | "digest_8" | "digest_14"
         | "digest_20" | "successor" | "nonce" | "fingerprint" | "checksum" | "shape" | "scheme" | "asker"
-        | "supersedes" => {
+        | "supersedes" | "start" => {
             format!("0x{value}")
         }
         _ => value.into(),
