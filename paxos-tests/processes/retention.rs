@@ -66,3 +66,21 @@ fn a_retired_replica_does_not_hold_the_log_after_its_service_has_taken_a_name() 
         said.contains("does not hold the log").then_some(()).ok_or(said)
     });
 }
+
+#[test]
+fn only_a_keep_line_bounds_a_durable_log_of_plain_values() {
+    for (line, bound) in [("", "null"), ("keep 1GiB\n", "1073741824")] {
+        let cluster =
+            Cluster::with("1", &format!("data d%i\n{line}heartbeat 200ms\nsuspect 1s\nstatus 200ms\n"));
+        let _servers = (cluster.acceptors([1]), cluster.proposers([1]));
+        cluster.client(1, "first\n", &[]).succeeds();
+        until(|| {
+            let status = cluster.run(&["status"], cluster.conf(), &["--json"], Stdio::null()).ends().stdout;
+            let status: serde_json::Value = serde_json::from_slice(&status).unwrap();
+            let mut processes = status["processes"].as_array().unwrap().iter();
+            let kept =
+                processes.find(|one| one["role"] == "acceptor").map(|one| one["keep_bytes"].to_string());
+            (kept.as_deref() == Some(bound)).then_some(()).ok_or(format!("{kept:?}"))
+        });
+    }
+}

@@ -19,6 +19,8 @@ pub struct Statics {
     /// The names of the adapter's methods that each run of commands calls.
     pub begin_batch: Py<PyString>,
     pub end_batch: Py<PyString>,
+    /// The name of a position's attribute.
+    pub digest: Py<PyString>,
 }
 
 static STATICS: PyOnceLock<Statics> = PyOnceLock::new();
@@ -38,6 +40,7 @@ pub fn initialize(module: &Bound<'_, PyModule>) -> PyResult<()> {
         errors: py.import("paxos._errors")?.into_any().unbind(),
         begin_batch: PyString::intern(py, "begin_batch").unbind(),
         end_batch: PyString::intern(py, "end_batch").unbind(),
+        digest: PyString::intern(py, "digest").unbind(),
     };
     let _ = STATICS.set(py, statics); // A second import finds the same ones.
     initialize_pyo3(module)

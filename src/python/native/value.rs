@@ -2,9 +2,9 @@
 
 use crate::statics;
 use paxos::{Position, Value};
+use pyo3::ffi;
 use pyo3::prelude::*;
 use pyo3::types::{PyBytes, PyInt, PyTuple, PyType};
-use pyo3::{ffi, intern};
 
 /// A position as Python passes it: a tuple of log id, instance and index, whose digest is an attribute.
 #[derive(Clone, Copy)]
@@ -15,7 +15,7 @@ impl FromPyObject<'_, '_> for PositionFields {
 
     fn extract(object: Borrowed<'_, '_, PyAny>) -> PyResult<PositionFields> {
         let (log_id, instance, index) = object.extract()?;
-        let digest = object.getattr_opt(intern!(object.py(), "digest"))?;
+        let digest = object.getattr_opt(&statics::get(object.py()).digest)?;
         let digest = digest.map_or(Ok(0), |digest| digest.extract())?;
         Ok(PositionFields(Position { log_id, instance, index, digest }))
     }
@@ -26,7 +26,7 @@ pub fn position(py: Python<'_>, position: Position) -> PyResult<Bound<'_, PyAny>
     let fields = [log_id.into(), instance, index.into()].map(|number| integer(py, number));
     let tuple = named_tuple(statics::get(py).position.bind(py), fields)?;
     if digest != 0 {
-        tuple.setattr(intern!(py, "digest"), digest)?;
+        tuple.setattr(&statics::get(py).digest, digest)?;
     }
     Ok(tuple)
 }
@@ -67,8 +67,8 @@ fn refill(tuple: &Bound<'_, PyAny>, last: &Value<'_>, next: &Value<'_>) -> bool 
             return false;
         }
         if last.position.instance != next.position.instance {
-            let digest =
-                Bound::from_borrowed_ptr(py, position).setattr(intern!(py, "digest"), next.position.digest);
+            let digest = Bound::from_borrowed_ptr(py, position)
+                .setattr(&statics::get(py).digest, next.position.digest);
             if digest.is_err() {
                 return false;
             }

@@ -63,7 +63,10 @@ fn a_ballot_is_looked_for_wherever_a_packet_names_one() {
     let kinds: Vec<String> = of(3, 1).iter().map(|packet| packet[3..].to_owned()).collect();
     let expected =
         "ack ack 1a 1b 1b 2a 2a 2b nack heartbeat watermark fetch value value report join helped status";
-    assert_eq!(kinds.join(" "), format!("{expected} 2a-fragment value-fragment objection prefix join status"));
+    assert_eq!(
+        kinds.join(" "),
+        format!("{expected} 2a-fragment value-fragment objection prefix join status")
+    );
 }
 
 #[test]
