@@ -61,7 +61,7 @@ with paxos.Node("paxos.conf", 1, "data-1") as node, node.client() as client:
 
 
 def pack(cluster, archive, *patterns):
-    for segment in cluster.path.rglob("*.log"):
+    for segment in [*cluster.path.rglob("*.log"), *cluster.path.rglob("*.seg")]:
         subprocess.run(["fallocate", "--dig-holes", segment], check=True)
     # A node has stored where its key is. This path is valid wherever a fixture is unpacked.
     for description in cluster.path.rglob("cluster.conf"):

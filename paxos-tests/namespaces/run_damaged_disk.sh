@@ -19,7 +19,7 @@ await learned "$n" learn1 learn2
 await clients_ended
 
 stop acceptor1
-log=$RESULTS/data1/00000001.log
+log=$RESULTS/data1/00000001.seg
 # A byte of a batch: a fixed offset might hit the padding of a frame.
 at=$("$paxos" log dump "$RESULTS/data1" | awk -F '[: ]+' '!f && $1 == 1 && $2 > 1000000 && /accepted .* B/ { print $2 + 68; f = 1 }')
 byte=$(od -An -tu1 -j "$at" -N 1 "$log")

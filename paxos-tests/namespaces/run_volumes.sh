@@ -58,7 +58,7 @@ done
 umount volume
 boot
 "$paxos" -q ready 1 paxos.conf --wait 60s
-await test -e volume/1/00000002.log
+await compgen -G 'volume/1/00000002.*' >/dev/null
 cp -a volume/1 copy # of the running node
 serves a moved late back
 

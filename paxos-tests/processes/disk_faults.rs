@@ -33,7 +33,7 @@ fn overwrite(file: &Path, bytes: &[u8]) {
 fn a_cluster_of_one_that_has_lost_its_log_waits_and_needs_only_its_snapshot() {
     let cluster = Cluster::with("1", SETTINGS);
     assert_eq!([(); 2].map(|()| count_once(open(&cluster, 1, "data"))), [1, 2]);
-    overwrite(path(&cluster, "data/00000001.log").as_ref(), &[0x77; 512]);
+    overwrite(path(&cluster, "data/00000001.seg").as_ref(), &[0x77; 512]);
     refuses(run(&cluster, &["recover"], "data", &["--yes"]).ends(), 1, "--from state");
     let backup = path(&cluster, "backup");
     cluster
@@ -66,7 +66,7 @@ fn a_recovery_keeps_the_intact_beginning_of_a_log_also_after_a_start_has_set_it_
         let segment = OpenOptions::new()
             .read(true)
             .write(true)
-            .open(path(&cluster, &format!("{directory}/00000001.log")))
+            .open(path(&cluster, &format!("{directory}/00000001.seg")))
             .unwrap();
         let mut bytes = vec![0; 1 << 20];
         segment.read_exact_at(&mut bytes, 0).unwrap();
@@ -128,7 +128,7 @@ fn one_node_of_three_survives_a_fault_of_each_kind_of_file() {
     let remove = |file: &Path| fs::remove_file(file).unwrap();
     // An earlier case may have set the log aside, and then the segments have higher numbers.
     let remove_newest = |directory: &Path| {
-        let segments = (1..20).map(|number| directory.join(format!("{number:08}.log")));
+        let segments = (1..20).map(|number| directory.join(format!("{number:08}.seg")));
         let is_used = |file: &PathBuf| fs::read(file).is_ok_and(|bytes| bytes[..512] != [0; 512]);
         let mut but_spare = segments.rev().filter(|file| file.exists()).skip(1);
         remove(&but_spare.find(is_used).unwrap());
@@ -141,9 +141,9 @@ fn one_node_of_three_survives_a_fault_of_each_kind_of_file() {
         ("999999999999.log", &spoil, clean),
         ("cluster.conf", &spoil, clean),
         ("lock", &remove, clean),
-        ("00000004.log", &spoil, intact), // the spare
-        ("00000001.log", &zero, intact),
-        ("00000002.log", &spoil, ""), // a start reads it only if something in it was undecided
+        ("00000004.seg", &spoil, intact), // the spare
+        ("00000001.seg", &zero, intact),
+        ("00000002.seg", &spoil, ""), // a start reads it only if something in it was undecided
         ("", &remove_newest, lost),
     ];
     for (file, damage, verdict) in cases {

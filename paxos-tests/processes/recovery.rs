@@ -195,7 +195,7 @@ fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_k
     refuses(backup(&cluster, &[&file, "--data", &data]).ends(), 1, "stop it first");
     drop(servers);
 
-    let segment = || fs::read(format!("{data}/00000001.log")).expect("it exists");
+    let segment = || fs::read(format!("{data}/00000001.seg")).expect("it exists");
     let before = segment();
     backup(&cluster, &[&file, "--data", &data]).succeeds();
     cluster.role("recover", 1, &[]).succeeds();

@@ -87,7 +87,7 @@ lose_claims() {
 update_with_a_pod_down() {
     local volume before update
     volume=$(volume_of data-paxos-node-0) before=$(runs_of paxos-node-{1,2})
-    chmod 0 "$volume"/*.log
+    chmod 0 "$volume"/[0-9]*
     kubectl delete pod paxos-node-0
     kubectl delete job paxos-rollout --ignore-not-found
     sed -i 's/^settings: {/&cache: 32MiB, /' values.yaml
@@ -97,7 +97,7 @@ update_with_a_pod_down() {
     sleep 20
     [[ $(runs_of paxos-node-{1,2}) == "$before" ]] || fail "the update has stopped a second node"
     kubectl wait pod paxos-node-{1,2} --for condition=Ready --timeout 0
-    chmod 600 "$volume"/*.log
+    chmod 600 "$volume"/[0-9]*
     kubectl delete pod paxos-node-0
     wait "$update"
     for id in 0 1 2; do kubectl exec paxos-node-"$id" -- grep '^cache *32MiB' /data/cluster.conf; done
@@ -216,7 +216,7 @@ disasters() {
 }
 
 refused_shrink() {
-    chmod 0 "$(volume_of data-paxos-node-0)"/*.log "$(volume_of data-paxos-node-1)"/*.log
+    chmod 0 "$(volume_of data-paxos-node-0)"/[0-9]* "$(volume_of data-paxos-node-1)"/[0-9]*
     delete_pods paxos-node-{0,1}
     if helm upgrade paxos "$CHART" -f values.yaml --set nodes=3; then fail "the cluster has shrunk to one working node"; fi
     expect_voters paxos-node-2 5

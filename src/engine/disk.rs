@@ -15,6 +15,7 @@ pub mod recoveries;
 pub mod salvage;
 pub mod segment_allocator;
 mod segment_deleter;
+pub mod segment_names;
 pub mod stamps;
 pub mod stopped;
 pub mod storage;

@@ -237,7 +237,8 @@ impl RestoreTarget for Target<'_> {
     }
 
     fn new_journal(&mut self) -> io::Result<Journal<Files>> {
-        let is_segment = |file: &PathBuf| file.extension().is_some_and(|extension| extension == "log");
+        let is_segment =
+            |file: &PathBuf| file.file_name().and_then(paxos_engine::disk::segment_names::number).is_some();
         self.files()?.into_iter().filter(is_segment).try_for_each(fs::remove_file)?;
         sync_parent(&self.marker_path())?;
         self.acceptor.open(&mut Memory::default()).map_err(io::Error::other)

@@ -5,7 +5,7 @@
 
 use super::files::{Files, sync_directory};
 use super::markers::USED;
-use super::segment_allocator::path;
+use super::segment_names::move_into;
 use crate::clock::random;
 use crate::logging as log;
 use paxos_core::journal::{Journal, Owner, SegmentSource};
@@ -54,7 +54,7 @@ pub(super) fn set_aside(directory: &Path, owner: Owner) -> io::Result<()> {
     }
     fs::File::create(directory.join(USED))?; // The emptied directory must found no log.
     for segment in locked.segments()? {
-        fs::rename(path(directory, segment), path(&folder, segment))?;
+        move_into(directory, segment, &folder)?;
     }
     sync_directory(&folder)?;
     let time = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
@@ -110,6 +110,7 @@ mod tests {
         assert!(memory.has_past && memory.promised().is_zero());
         assert!(!data.join(FOLDER).exists() && !data.join("replica/snapshot").exists());
         let mut entries = fs::read_dir(data).unwrap().map(|entry| entry.unwrap().path());
-        assert!(entries.any(|kept| kept.join("replica/snapshot").exists() && path(&kept, 1).exists()));
+        assert!(entries.any(|kept| kept.join("replica/snapshot").exists()
+            && super::super::segment_names::path(&kept, 1).exists()));
     }
 }

@@ -13,7 +13,7 @@
 
 use super::files::{Files, Segments, sync_directory};
 use super::markers;
-use super::segment_allocator::path;
+use super::segment_names::path;
 use crate::clock::random;
 use crate::logging as log;
 use paxos_core::journal::format2::{self, ConversionPass};

@@ -5,7 +5,7 @@
 
 use super::files::Segments;
 use super::markers;
-use super::segment_allocator::path;
+use super::segment_names::path;
 use crate::conf::Conf;
 use paxos_core::journal::SegmentSource;
 use std::fs;

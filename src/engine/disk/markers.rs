@@ -6,7 +6,7 @@
 //! end of the log. So one header under a number that no log reaches keeps it out.
 
 use super::files::{Segments, create_private, sync_directory};
-use super::segment_allocator::path;
+use super::segment_names::path;
 use paxos_core::journal::{FORMAT_EXTENDED, Features, format_marker};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write};

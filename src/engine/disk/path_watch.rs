@@ -4,6 +4,7 @@
 //! start would not find what they have stored.
 
 use super::files::create_private;
+use super::segment_names::renamed;
 use crate::logging as log;
 use crate::stdio::output_file::sync_parent;
 use std::fs::{self, File};
@@ -24,6 +25,10 @@ impl FileIdentity {
     pub fn of(file: &File, path: PathBuf) -> io::Result<FileIdentity> {
         let found = file.metadata()?;
         Ok(FileIdentity { path, inode: (found.dev(), found.ino()), length: found.len() })
+    }
+
+    pub fn follow_renaming(&mut self) {
+        self.path = renamed(&self.path);
     }
 
     /// Fails with [`ErrorKind::NotFound`] if the path no longer leads to all of this file.
@@ -63,6 +68,19 @@ impl PathWatch {
     /// The journal appends to this segment from now on.
     pub(super) fn follow(&self, segment: FileIdentity) {
         *self.segment.lock().unwrap_or_else(PoisonError::into_inner) = Some(segment);
+    }
+
+    /// All segments have got [their present names](super::segment_names).
+    pub(super) fn follow_renaming(&self) {
+        self.segment
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter_mut()
+            .for_each(FileIdentity::follow_renaming);
+        let mut previous = self.previous.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut oldest = self.oldest.lock().unwrap_or_else(PoisonError::into_inner);
+        let paths = previous.iter_mut().map(|(path, _)| path).chain(oldest.iter_mut());
+        paths.for_each(|path| *path = renamed(path));
     }
 
     /// This segment comes before the current one from now on.

@@ -5,7 +5,7 @@
 
 use super::files::{ASIDE_PREFIX, Files, Segments, create_private, make_aside, sync_directory};
 use super::markers::{self, UNFINISHED_RECOVERY};
-use super::segment_allocator::path;
+use super::segment_names::path;
 use paxos_core::journal::{LogPosition, SegmentSource};
 use paxos_core::limits::SEGMENT;
 use std::fs::{self, File};

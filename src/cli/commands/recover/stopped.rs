@@ -111,7 +111,7 @@ impl<'a> StoppedAcceptor<'a> {
     pub fn refuse_states(&self, log: u32) -> CommandError {
         CommandError::configuration(format!(
             "{}: nothing was recovered, because no intact snapshot belongs to log {log:08x}. To keep that log, use \
-             --from log. To give it up and continue from a snapshot, move the files *.log out of this directory, and run the command again",
+             --from log. To give it up and continue from a snapshot, move the files *.seg and *.log out of this directory, and run the command again",
             self.directory.display()
         ))
     }
