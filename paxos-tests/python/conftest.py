@@ -27,9 +27,10 @@ def pytest_addoption(parser):
     parser.addoption("--pairs", type=int, default=2, help="how many pairs of releases are deployed")
     parser.addoption("--faults", type=int, default=1, help="how many the locks and queues suffer")
     parser.addoption("--models", type=int, default=25, help="how many are compared with Pydantic")
+    parser.addoption("--writers", type=int, default=12, help="how many services have random commands")
     parser.addoption("--python", action="append", help="an interpreter for the mixed cluster; give two")
     parser.addoption("--values", type=int, default=300, help="how many arguments that cluster gets")
-    parser.addoption("--seed", type=int, default=1, help="chooses the sequences, pairs and models")
+    parser.addoption("--seed", type=int, default=1, help="chooses the sequences, pairs, models and writers")
 
 
 def pytest_configure(config):

@@ -2,8 +2,8 @@
 # run.sh [--stubs] [PYTEST ARGUMENT...]: tests the Python package. It installs the tools into target/python.
 # With --stubs, or without arguments, it also compares the package's stubs with the extension module.
 # --sequences N sets the length of the stateful test, --pairs N how many pairs of releases are deployed,
-# --faults N how many faults the locks and queues suffer, --models N how many random models are posted, and
-# PYTHON names another interpreter.
+# --faults N how many faults the locks and queues suffer, --models N how many random models are posted,
+# --writers N how many services with random commands test the analysis of writes, and PYTHON names another interpreter.
 set -euo pipefail
 here=$(dirname "$(readlink -f "$0")")
 # shellcheck source-path=SCRIPTDIR source=../lib/run.sh

@@ -73,7 +73,7 @@ def test_a_lock_renews_itself_and_passes_to_a_waiter(node):
                 with pytest.raises(paxos.TimedOut):
                     lock.acquire(timeout)
         with pytest.raises(LeaseLost), waiter.result() as second:
-            assert (held.is_valid, second.is_valid, second.token) == (False, True, held.token + 1)
+            assert (held.is_valid, second.is_valid) == (False, True) and second.token > held.token
             locks.replica.close()
             assert second.lost.wait(LONG)
 

@@ -34,6 +34,10 @@ class Shop(Queues):
         self.put("bills", {"total": total, "days": {day: 1}})
         self.put("bills", float("nan"))
 
+    @paxos.command
+    def report(self) -> None:
+        self.put("reports", self.fired)
+
     def on_timer(self, key):
         self.fired.append(key)
 
@@ -66,16 +70,32 @@ def test_leases_and_the_timers_of_a_derived_class_never_meet(seed):
         assert (shop.service.list_jobs("a"), shop.service.fired) == (plain.service.list_jobs("a"), fired)
 
 
-def test_a_lease_of_a_stored_command_without_the_prefix_ends_in_on_timer():
-    fixture = Fixture(shop := Shop())
+def at_level(level, service):
+    fixture = Fixture(service)
+    fixture._replica._adapter.set_switches(has_level_7=level >= 7, undoes_rejections=False)
+    return fixture
+
+
+@pytest.mark.parametrize(("level", "expected"), [(6, (["1"], 0)), (7, ([], 1))])
+def test_a_lease_without_the_prefix_ends_in_on_timer_only_below_level_7(level, expected):
+    fixture = at_level(level, shop := Shop())
     shop.put("mails", 0)
     shop.take("mails", "5f3c09aa", 30)
     fixture.advance(30)
-    assert (shop.fired, shop.length("mails")) == (["1"], 0)
+    assert (shop.fired, shop.length("mails")) == expected
+
+
+@pytest.mark.parametrize(("level", "expected"), [(6, ["late"]), (7, [])])
+def test_a_job_has_a_copy_of_its_payload_from_level_7_on(level, expected):
+    fixture = at_level(level, shop := Shop())
+    shop.report()
+    shop.remind("late", 1)
+    fixture.advance(1)
+    assert shop.take("reports", LEASE, 30)["payload"] == expected
 
 
 def test_a_lease_ends_after_its_class_has_gained_timers(monkeypatch):
-    fixture = Fixture(shop := Shop())
+    fixture = at_level(6, shop := Shop())
     with monkeypatch.context() as former:
         former.delattr(Shop, "on_timer")
         shop.put("mails", 0)

@@ -10,11 +10,13 @@ mod identity;
 mod late_start;
 mod standalone;
 mod steps;
+mod switches;
 
 pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, ShapeId, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of, version_of};
 pub use standalone::Standalone;
 pub use steps::{Step, Steps, ValueId};
+pub use switches::Switches;
 
 use super::calls::Refusal;
 use super::envelope::{Change, Context, Envelope, ShapeNote, Validation};
@@ -98,6 +100,8 @@ pub trait Machine {
     fn adopt_shape(&mut self, _recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
         Ok(None)
     }
+    /// Tells a typed state machine the switches whenever they may have changed. All are off at first.
+    fn set_switches(&mut self, _switches: Switches) {}
 }
 
 pub struct Service<M> {
@@ -119,6 +123,7 @@ pub struct Service<M> {
     ticker: Option<u16>,
     callback: Callback,
     contract: Option<Arc<Contract>>,
+    switches: Switches,
     /// A running hash of which commands took effect since the first shape was recorded.
     outcomes: u64,
     /// The state does not come from this release's initial state.
@@ -217,6 +222,7 @@ impl<M: Machine> Service<M> {
             ticker: None,
             callback: Callback::Apply,
             contract: None,
+            switches: Switches::default(),
             outcomes: 0,
             is_restored: false,
             compared_parts: BTreeSet::new(),
@@ -253,7 +259,7 @@ impl<M: Machine> Service<M> {
         if self.awaits_begin && !self.is_first_value(origin, value)? {
             return Ok(Ok(()));
         }
-        self.begin_value();
+        self.begin_value(origin);
         let mut changes = Changes::default();
         let verdict = if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
             self.apply_envelope(origin, envelope, reply, &mut changes)?
@@ -501,6 +507,7 @@ impl<M: Machine> Service<M> {
         }
         for step in 0.. {
             let Some(timers) = self.machine.timers().filter(|timers| timers.has_due(count)) else { break };
+            self.steps.before.has_due_timers = true;
             if self.steps.void_reply(step).is_some() {
                 timers.postpone_first();
                 self.record(Entry::Postpone);

@@ -65,7 +65,7 @@ mod native {
         state::{Pieces, StateCopy, read_state},
         stream::Stream,
         testing::simulate,
-        timers::{timers_cancel, timers_count, timers_now, timers_remaining, timers_set},
+        timers::{TimersCopy, timers_cancel, timers_count, timers_now, timers_remaining, timers_set},
         value::{new_request_id, unwrap_command},
     };
     use pyo3::prelude::*;

@@ -1,4 +1,5 @@
 //! Tells a read which `defaultdict`s its lookups have added keys to. `paxos._typed._reads` removes them.
+//! It also tells whether the lookups of a command have added one, which is a write.
 //!
 //! Commands create ordinary `defaultdict`s anywhere in the state, and searching the state before each
 //! read would take as long as a copy. So a descriptor stands in front of `defaultdict.__missing__`.
@@ -8,10 +9,15 @@
 use crate::gate;
 use pyo3::prelude::*;
 use pyo3::types::{PyDict, PyType};
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 thread_local! {
     static MISSES: RefCell<Option<Py<PyDict>>> = const { RefCell::new(None) };
+    static HAS_MISSED: Cell<bool> = const { Cell::new(false) };
+}
+
+pub fn begin_command() {
+    HAS_MISSED.set(false);
 }
 
 #[pyclass(frozen, module = "paxos._native")]
@@ -48,12 +54,19 @@ impl MissObserver {
         MISSES.replace(misses)
     }
 
+    /// Whether a `defaultdict` has missed a key in this thread since its latest command began.
+    #[staticmethod]
+    fn has_missed() -> bool {
+        HAS_MISSED.get()
+    }
+
     fn __get__<'py>(
         &self,
         instance: &Bound<'py, PyAny>,
         owner: Option<&Bound<'py, PyAny>>,
     ) -> PyResult<Bound<'py, PyAny>> {
         let (py, id) = (instance.py(), instance.as_ptr().addr());
+        HAS_MISSED.set(true);
         let misses = MISSES.try_with(|misses| misses.borrow().as_ref().map(|misses| misses.bind(py).clone()));
         if let Ok(Some(misses)) = misses {
             if let Ok(dict) = instance.cast::<PyDict>()

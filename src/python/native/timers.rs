@@ -16,6 +16,22 @@ thread_local! {
     static LENT: RefCell<Option<(Timers, Access)>> = const { RefCell::new(None) };
 }
 
+/// The timers as they were when this was made. The test kit undoes a rejection with it.
+#[pyclass(frozen, module = "paxos._native")]
+pub struct TimersCopy(Timers);
+
+#[pymethods]
+impl TimersCopy {
+    #[new]
+    fn new() -> PyResult<TimersCopy> {
+        with(Access::Read, |timers| TimersCopy(timers.clone()))
+    }
+
+    fn restore(&self) -> PyResult<()> {
+        with(Access::Write, |timers| timers.clone_from(&self.0))
+    }
+}
+
 /// Callbacks can nest across replicas, so this puts the outer loan back afterwards.
 pub fn lend<T>(timers: Option<&RefCell<Timers>>, access: Access, callback: impl FnOnce() -> T) -> T {
     let Some(timers) = timers else { return callback() };

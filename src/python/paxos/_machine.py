@@ -182,6 +182,11 @@ class Adapter:
                 raise TypeError(f"apply() must return bytes or None, not {type(reply).__name__}") from None
             return b""
 
+    def abort_command(self, error: BaseException) -> bytes:
+        """Raises the error of apply() again, unless it is a rejection that needs an undo. Then it returns the
+        reply."""
+        self.fail("apply", error)
+
     def on_timer(self, key: bytes) -> None:
         with self.lock:
             try:

@@ -37,15 +37,14 @@ class Locks(paxos.Service):
     @paxos.command
     def acquire(self, name: str, owner: str, seconds: float) -> int:
         """Returns a token that is higher than those of all earlier holders. Use each `owner` only once."""
-        if name not in self.holders:
-            self.last_token += 1
+        if (holder := self.holders.get(name)) and holder.owner != owner:
+            raise paxos.Rejected(f"{holder.owner} holds {name}", code="wait", data={"owner": holder.owner})
+        if not holder:
+            self.last_token = max(self.last_token + 1, _lowest_token(self))
             self.holders[name] = Holder(owner, self.last_token)
             self.emit(f"{name}/acquired", self.holders[name])
-        holder = self.holders[name]
-        if holder.owner != owner:
-            raise paxos.Rejected(f"{holder.owner} holds {name}", code="wait", data={"owner": holder.owner})
         self.timers.set(name, seconds)
-        return holder.token
+        return self.holders[name].token
 
     @paxos.command
     def renew(self, name: str, owner: str, seconds: float) -> None:
@@ -68,6 +67,11 @@ class Locks(paxos.Service):
     def _check(self, name: str, owner: str) -> None:
         if name not in self.holders or self.holders[name].owner != owner:
             raise paxos.Rejected(f"{owner} does not hold {name}", code="lost")
+
+
+def _lowest_token(locks: Locks) -> int:
+    """A restore sets the count of tokens back, and not the clocks. Earlier levels must replay as they ran."""
+    return int(locks.timers.now() * 1e6) if locks._keeper_ and locks._keeper_.has_level_7 else 0
 
 
 class Lock:
@@ -181,7 +185,7 @@ class HeldLock(Lease):
     """A `with` block releases it at its end, and raises LeaseLost if it was lost before."""
 
     token: int
-    """The fencing token. What the lock protects should refuse a lower token than the last one."""
+    """The fencing token, which needs 64 bits. What the lock protects should refuse a lower token than the last one."""
 
     def release(self) -> None:
         """Raises LeaseLost if the lock was lost before. A second call does nothing."""

@@ -26,6 +26,7 @@ from ._typed._adapter import ServiceAdapter, is_service
 from ._typed.kit import _replay
 from ._typed.kit._kit_door import KitDoor
 from ._typed.kit._query_check import QueryCheck
+from ._typed.kit._undo import apply_or_undo
 from ._values import Value, to_bytes
 
 if TYPE_CHECKING:
@@ -186,11 +187,15 @@ class _RecordingAdapter(_KitAdapter, ServiceAdapter):
         self._is_recording = True
         self.history: list[_replay.Event] = []
         """What has changed the state, until the first restore."""
+        super().set_switches(has_level_7=True, undoes_rejections=True)
+
+    def set_switches(self, has_level_7: bool, undoes_rejections: bool) -> None:
+        """The service keeps the rules of a new cluster, whatever level the simulated log has."""
 
     def _apply(self, command: Value, apply: Apply, apply_judged: Apply) -> object:
         is_judged = self.shape is not None and self._door.has_judged(command.bytes)
         self._record("_apply_judged_" if is_judged else "apply", command)
-        return (apply_judged if is_judged else apply)(command)
+        return apply_or_undo(self, apply_judged if is_judged else apply, command, _native.TimersCopy)
 
     def on_timer(self, key: bytes) -> None:
         self._record("on_timer", key)

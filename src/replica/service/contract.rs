@@ -7,7 +7,7 @@
 //! replicas the program's validators; see [`crate::door`].
 
 use super::steps::Entry;
-use super::{FIRST_VERSION, Machine, Service, Step, Unsupported};
+use super::{FIRST_VERSION, Machine, Service, Step, Switches, Unsupported};
 use crate::envelope::{
     Change, Declaration, Envelope, ShapeNote, Validation, put_bytes, put_numbers, take_bytes, take_number,
 };
@@ -24,6 +24,8 @@ use wire::ServiceName;
 
 /// Begins a [`ShapeRecord`] in the bookkeeping. Bookkeeping without one has its number of timers here.
 const RECORDED: [u8; 24] = [0xfe; 24];
+/// Follows the record from level 7 on, if [`Switches::undoes_rejections`] holds.
+const UNDOES_REJECTIONS: [u8; 24] = [0xfc; 24];
 
 /// A command in the form of the active version, or the reply that refuses it.
 pub type Translation<'a> = Result<Cow<'a, [u8]>, Vec<u8>>;
@@ -110,6 +112,7 @@ pub(super) struct ShapeRecord {
     shape: Box<[u8]>,
     origin: u64,
     outcomes: u64,
+    undoes_rejections: bool,
 }
 
 impl Contract {
@@ -160,7 +163,10 @@ impl<M: Machine> Service<M> {
         // A restore gives the tick another position, but keeps its session and its sequence number.
         let here = tick.session.wrapping_add(tick.sequence);
         let origin = self.active_shape().map_or(here, |active| active.origin);
-        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes: self.outcomes }))?;
+        let Switches { has_level_7, undoes_rejections } = self.switches;
+        let undoes_rejections = self.active_shape().map_or(has_level_7, |_| undoes_rejections);
+        let outcomes = self.outcomes;
+        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes, undoes_rejections }))?;
         let replayed = self.contract.as_ref().filter(|_| !self.is_restored);
         let problem = replayed
             .and_then(|contract| contract.active.as_ref()?.rules.find_other_start(&mut self.compared_parts));
@@ -198,7 +204,8 @@ impl<M: Machine> Service<M> {
     /// After an upgrade the shape is unknown until a replica declares it.
     pub(super) fn forget_shape(&mut self) -> Result<(), Unsupported> {
         let Some(&ActiveShape { origin, .. }) = self.active_shape() else { return Ok(()) };
-        self.adopt(Some(ShapeRecord { shape: Box::default(), origin, outcomes: self.outcomes }))
+        let (outcomes, undoes_rejections) = (self.outcomes, self.switches.has_level_7);
+        self.adopt(Some(ShapeRecord { shape: Box::default(), origin, outcomes, undoes_rejections }))
     }
 
     /// Has the state machine follow this record, or none.
@@ -208,6 +215,7 @@ impl<M: Machine> Service<M> {
         let rules = self.machine.adopt_shape(record.as_ref().map(|record| &*record.shape));
         let rules = rules.map_err(|reason| Unsupported::Release(reason.into()))?;
         self.outcomes = record.as_ref().map_or(0, |record| record.outcomes);
+        let undoes_rejections = record.as_ref().is_some_and(|record| record.undoes_rejections);
         let active = record.zip(rules).map(|(ShapeRecord { shape, origin, .. }, rules)| ActiveShape {
             hash: XxHash3_64::oneshot(&shape),
             shape,
@@ -215,6 +223,7 @@ impl<M: Machine> Service<M> {
             rules,
         });
         self.contract = Some(Arc::new(Contract { own: Arc::clone(&contract.own), active, ..**contract }));
+        self.switch(Switches { undoes_rejections, ..self.switches });
         Ok(())
     }
 
@@ -279,6 +288,9 @@ impl<M: Machine> Service<M> {
             to.extend_from_slice(&RECORDED);
             put_numbers(to, [*origin, self.outcomes]);
             put_bytes(to, shape);
+            if self.switches.undoes_rejections {
+                to.extend_from_slice(&UNDOES_REJECTIONS);
+            }
         }
     }
 }
@@ -288,8 +300,9 @@ impl ShapeRecord {
     pub(super) fn read(from: &mut &[u8]) -> Option<ShapeRecord> {
         let rest = &mut from.strip_prefix(&RECORDED)?;
         let (origin, outcomes, shape) = (take_number(rest)?, take_number(rest)?, take_bytes(rest)?.into());
-        *from = rest;
-        Some(ShapeRecord { shape, origin, outcomes })
+        let after_mark = rest.strip_prefix(&UNDOES_REJECTIONS);
+        *from = after_mark.unwrap_or(rest);
+        Some(ShapeRecord { shape, origin, outcomes, undoes_rejections: after_mark.is_some() })
     }
 }
 

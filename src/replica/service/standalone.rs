@@ -97,7 +97,8 @@ impl<M: Machine> Standalone<M> {
     }
 
     fn origin(&self) -> ValueOrigin {
-        let position = Position::new(1, self.values, 0);
+        // A digest stands for protocol level 7, which a new cluster has.
+        let position = Position { digest: 1, ..Position::new(1, self.values, 0) };
         ValueOrigin { position, client: 1, session: 1, sequence: self.values }
     }
 
@@ -107,7 +108,7 @@ impl<M: Machine> Standalone<M> {
         let (origin, last) = (self.origin(), self.service.events.last());
         self.service.show_time(true);
         self.service.batches.open();
-        self.service.begin_value();
+        self.service.begin_value(&origin);
         let result = work(&mut self.service, &origin);
         self.service.steps.void.clear();
         self.service.end_batch().unwrap_or_else(|error| panic!("`on_batch_end` fails: {error}"));

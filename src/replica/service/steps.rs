@@ -1,4 +1,4 @@
-//! The steps of a value, and how a service takes back a value whose step has failed.
+//! The steps of a value, and how a service takes back a value whose step has failed or has rejected after a write.
 //!
 //! The host keeps a copy of the state machine's state, and the journal has every call since. Replies, events and
 //! the hash of outcomes change only after a value's last callback, so they need no copy. The table of replies keeps
@@ -40,6 +40,7 @@ pub struct Steps {
     /// The latest commands that the service has rejected.
     rejected: VecDeque<ValueId>,
     pub(super) journal: Option<Box<Journal>>,
+    pub(super) before: Before,
 }
 
 pub(super) struct Journal {
@@ -47,16 +48,17 @@ pub(super) struct Journal {
     /// Each with the time that the timers showed, and whether that was fresh.
     entries: Vec<(Nanos, bool, Entry)>,
     commands: Vec<u8>,
-    before: Before,
+    /// The lengths of both before the present value.
+    complete: (usize, usize),
 }
 
 /// How things stood before the present value.
 #[derive(Clone, Copy, Default)]
-struct Before {
-    entries: usize,
-    commands: usize,
+pub(super) struct Before {
     now: Nanos,
     timeline: Option<Timeline>,
+    /// The value has fired or postponed a timer.
+    pub has_due_timers: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -90,6 +92,11 @@ impl Steps {
         self.journal = None;
     }
 
+    /// The host has undone this value, because its command has rejected after a write. The next try only replies.
+    pub fn skip_command(&mut self, origin: &ValueOrigin, reply: Box<[u8]>) {
+        self.void.push((Step { value: origin.into(), number: Step::COMMAND }, reply));
+    }
+
     pub(crate) fn has_rejected(&self, step: Step) -> bool {
         step.number == Step::COMMAND && self.rejected.contains(&step.value)
     }
@@ -115,6 +122,15 @@ impl Journal {
         self.entries.push((now, is_fresh, entry));
         self.commands.extend_from_slice(command);
     }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    fn drop_present_value(&mut self) {
+        self.entries.truncate(self.complete.0);
+        self.commands.truncate(self.complete.1);
+    }
 }
 
 impl<M: Machine> Service<M> {
@@ -134,17 +150,20 @@ impl<M: Machine> Service<M> {
     }
 
     pub fn begin_journal(&mut self) {
-        let (timers, before) = (self.machine.timers().cloned(), Before::default());
+        let (timers, complete) = (self.machine.timers().cloned(), (0, 0));
         self.steps.journal =
-            Some(Box::new(Journal { timers, entries: Vec::new(), commands: Vec::new(), before }));
+            Some(Box::new(Journal { timers, entries: Vec::new(), commands: Vec::new(), complete }));
     }
 
     /// An undo goes back to this point.
     #[inline]
-    pub(super) fn begin_value(&mut self) {
-        if let Some(journal) = &mut self.steps.journal {
-            let (entries, commands) = (journal.entries.len(), journal.commands.len());
-            journal.before = Before { entries, commands, now: self.now, timeline: self.timeline };
+    pub(super) fn begin_value(&mut self, origin: &ValueOrigin) {
+        self.follow_level(origin);
+        if self.contract.is_some() {
+            self.steps.before = Before { now: self.now, timeline: self.timeline, has_due_timers: false };
+            if let Some(journal) = &mut self.steps.journal {
+                journal.complete = (journal.entries.len(), journal.commands.len());
+            }
         }
     }
 
@@ -154,12 +173,27 @@ impl<M: Machine> Service<M> {
         }
     }
 
+    /// Whether the command that has just failed was the only step of its value.
+    pub fn may_step_back(&self) -> bool {
+        !self.steps.before.has_due_timers
+    }
+
+    /// Takes the place of [`Service::undo`] if that command has changed nothing. The timers that the value has
+    /// started stay so, because its next try would start them alike.
+    pub fn step_back(&mut self) {
+        self.steps.journal.as_deref_mut().into_iter().for_each(Journal::drop_present_value);
+        self.steps.running = None;
+        // The table of replies has switched its rules with the first timeline, so that one stays.
+        let Before { now, timeline, .. } = self.steps.before;
+        (self.now, self.timeline) = (now, timeline.or(self.timeline.map(|_| Timeline::default())));
+        self.show_time(false);
+    }
+
     /// Goes back to the state before the value that has just failed. `copy` is the host's.
     pub fn undo(&mut self, copy: &mut dyn Read) -> io::Result<()> {
         let journal = self.steps.journal.as_mut().ok_or(io::ErrorKind::Unsupported)?;
-        let (Before { entries, commands, now, timeline }, machine) = (journal.before, &mut self.machine);
-        journal.entries.truncate(entries);
-        journal.commands.truncate(commands);
+        let machine = &mut self.machine;
+        journal.drop_present_value();
         self.batches.open();
         self.steps.running = None;
         machine.restore(copy)?;
@@ -191,9 +225,7 @@ impl<M: Machine> Service<M> {
             }
         }
         machine.take_emitted();
-        // The table of replies has switched its rules with the first timeline, so that one stays.
-        (self.now, self.timeline) = (now, timeline.or(self.timeline.map(|_| Timeline::default())));
-        self.show_time(false);
+        self.step_back();
         Ok(())
     }
 }

@@ -14,13 +14,17 @@ pub const REFUSED: &[u8] = b"refused";
 /// The payload of a panic that the run has asked for.
 pub struct IntendedPanic;
 
-/// Which releases fail at a value, after they have changed the state.
+/// Which releases fail at a value. Most flaws show after the change of the state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Flaw {
     #[default]
     None,
     /// The command fails in every release without a fix.
     Bad,
+    /// Like a bad one, but the command fails before it changes anything.
+    Harmless,
+    /// Every release rejects the command after its change, once the service undoes rejections.
+    Late,
     /// The command fails only in a release with a typo.
     Delicate,
     /// The timers that the value fires fail in every release without a fix.
@@ -67,11 +71,17 @@ struct Reply {
     sources: Vec<Omissions>,
 }
 
+impl Flaw {
+    pub fn is_bad(self) -> bool {
+        matches!(self, Flaw::Bad | Flaw::Harmless)
+    }
+}
+
 impl Conduct {
     pub fn fails_at(self, flaw: Flaw) -> bool {
         match flaw {
-            Flaw::None => false,
-            Flaw::Bad | Flaw::BadTimers => matches!(self, Conduct::Unfixed | Conduct::Typo),
+            Flaw::None | Flaw::Late => false,
+            Flaw::Bad | Flaw::Harmless | Flaw::BadTimers => matches!(self, Conduct::Unfixed | Conduct::Typo),
             Flaw::Delicate => self == Conduct::Typo,
         }
     }

@@ -302,9 +302,11 @@ impl Model {
     /// Invariant 41 for a state of `count` values, which may rely on the verdicts among the first `known`.
     pub fn check_omissions(&self, live: &Live, count: usize, known: usize) {
         let (service, omissions) = (live.0.machine.service, &live.0.machine.omissions);
-        let is_bad =
-            |id| self.order.iter().any(|one| one.flaw == Flaw::Bad && ValueId::from(&one.origin) == id);
-        let is_rejected = |step: Step| self.fix == Some(Conduct::Rejecting) && is_bad(step.value);
+        let rejects =
+            |flaw: Flaw| flaw == Flaw::Late || flaw.is_bad() && self.fix == Some(Conduct::Rejecting);
+        let is_rejected = |step: Step| {
+            self.order.iter().any(|one| rejects(one.flaw) && ValueId::from(&one.origin) == step.value)
+        };
         self.ledger.check_effects(service, count, omissions);
         self.ledger.check_omissions(service, known, omissions, is_rejected);
     }
@@ -331,7 +333,9 @@ impl Model {
         live.0.machine.release.conduct = self.fix.unwrap_or_default();
         let void = self.ledger.void_steps(live.0.machine.service, origin.into());
         live.0.steps.void = void.map(|step| (step, REFUSED.into())).collect();
+        live.0.machine.rejects_early = true;
         let effect = live.apply(origin, value, ordered.input()).unwrap_or_else(|error| panic!("{error}"));
+        live.0.machine.rejects_early = false;
         effect.expect("nothing fails in the fixed release")
     }
 

@@ -12,7 +12,9 @@ use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_replica::envelope::Envelope;
 use paxos_replica::events::Emission;
-use paxos_replica::service::{CommandRules, Machine, Step, Unsupported, ValueId, Verdict};
+use paxos_replica::service::{
+    Callback, CommandRules, Machine, Step, Switches, Unsupported, ValueId, Verdict,
+};
 use paxos_replica::snapshot::SnapshotHead;
 use paxos_replica::{Service, Timers};
 use std::collections::BTreeMap;
@@ -86,6 +88,9 @@ pub struct Translator {
     pub omissions: Omissions,
     pub release: Release,
     has_shape: bool,
+    undoes_rejections: bool,
+    /// It rejects a late command before its change, which an undo must equal.
+    pub rejects_early: bool,
     /// The index of its service.
     pub service: usize,
     /// The active version.
@@ -163,6 +168,8 @@ impl Live {
             omissions: Omissions::default(),
             release,
             has_shape: false,
+            undoes_rejections: false,
+            rejects_early: false,
             service: release.service,
             version: 0,
             records,
@@ -236,6 +243,11 @@ impl Live {
         let events = self.0.events().after(last_event).expect("the tail holds all events of the last value");
         let events = events.map(|event| event.content.clone()).collect();
         Ok(Some(Effect { verdict, reply, events, fingerprint: self.fingerprint() }))
+    }
+
+    /// The flaw of the command that has just panicked. `None`: a timer has.
+    pub fn command_flaw(&self) -> Option<Flaw> {
+        (*self.0.callback() == Callback::Apply).then_some(self.0.machine.input.flaw)
     }
 
     pub fn begin_journal(&mut self) {
@@ -351,16 +363,22 @@ impl Translator {
         if self.release.is_typed && !(is_decoded && self.has_begun()) {
             return reply.extend_from_slice(UNDECODABLE);
         }
-        if flaw == Flaw::Bad && self.release.conduct == Conduct::Rejecting && self.has_shape {
+        let is_late = flaw == Flaw::Late && self.undoes_rejections;
+        let is_refused = flaw.is_bad() && self.release.conduct == Conduct::Rejecting && self.has_shape;
+        if is_refused || is_late && self.rejects_early {
             self.omissions.add(Step { value: origin.into(), number: Step::COMMAND });
             return reply.extend_from_slice(REFUSED);
         }
+        self.fail_if(flaw == Flaw::Harmless);
         self.is_dirty = true;
         self.subject.apply(origin, command.as_ref().expect("a tick is no command"), reply);
         self.fail_if(flaw != Flaw::BadTimers);
+        if is_late {
+            panic::resume_unwind(Box::new(IntendedPanic));
+        }
     }
 
-    /// A callback fails after all its work, so only an undo removes that.
+    /// Fails if this release does at the present value.
     fn fail_if(&self, is_concerned: bool) {
         if is_concerned
             && self.release.conduct.fails_at(self.input.flaw)
@@ -458,6 +476,10 @@ impl Machine for Translator {
             .is_some_and(|shape| !shape.is_empty() && shape < &self.release.highest.to_be_bytes()[..]);
         let new_fields = Vec::from_iter(is_former.then(|| "commands".into()));
         Ok(Some(Box::new(OpaqueRules { service: self.service, new_fields })))
+    }
+
+    fn set_switches(&mut self, switches: Switches) {
+        self.undoes_rejections = switches.undoes_rejections;
     }
 }
 

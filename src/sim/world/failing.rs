@@ -92,7 +92,8 @@ impl World {
 
     /// The flaw of one among calls that are mostly sound.
     pub(super) fn draw_flaw(&mut self) -> Flaw {
-        [Flaw::None, Flaw::Bad, Flaw::Delicate, Flaw::BadTimers][self.chance.weighted(&[12, 4, 2, 2])]
+        let flaws = [Flaw::None, Flaw::Late, Flaw::Harmless, Flaw::Bad, Flaw::Delicate, Flaw::BadTimers];
+        flaws[self.chance.weighted(&[10, 2, 1, 3, 2, 2])]
     }
 
     /// Call this before each value. The library drops its copy after some work, and for each save.
@@ -115,34 +116,53 @@ impl World {
         }
     }
 
-    pub(super) fn step_failed(
+    /// Returns whether the host should apply the value again at once.
+    pub(super) fn handle_panic(
         &mut self,
         replica: &mut ReplicaHost,
         local: Nanos,
         origin: &ValueOrigin,
         value: &[u8],
-    ) {
+    ) -> bool {
         assert!(replica.live.0.may_void(), "only typed commands and timers fail");
-        self.note("step failed", (replica.id, origin.position, replica.live.0.callback()));
+        let (flaw, step) = (replica.live.command_flaw(), FailedStep { origin, value, reply: REFUSED.into() });
         replica.failures.is_partial = true;
         replica.calls.throttle();
-        replica.core.failed(
-            local,
-            FailedStep { origin, value, reply: REFUSED.into() },
-            &replica.live.0.steps,
-        );
+        if flaw == Some(Flaw::Late) {
+            self.note("command rejected late", (replica.id, origin.position));
+            let is_undone = replica.live.0.steps.has_journal() && self.restore_copy(replica);
+            replica.core.rejected(local, step, is_undone, &mut replica.live.0.steps);
+            return is_undone;
+        }
+        self.note("step failed", (replica.id, origin.position, replica.live.0.callback()));
+        replica.core.failed(local, step, &replica.live.0.steps);
+        if flaw == Some(Flaw::Harmless) && replica.live.0.may_step_back() {
+            replica.live.0.step_back();
+            self.note_undone(replica, "step taken back");
+            replica.core.undone(true);
+        }
+        false
     }
 
-    /// The undo of a state that cannot be encoded fails.
     pub(super) fn undo(&mut self, replica: &mut ReplicaHost) {
+        let is_undone = self.restore_copy(replica);
+        replica.core.undone(is_undone);
+    }
+
+    /// Returns whether that has worked. The undo of a state that cannot be encoded fails.
+    fn restore_copy(&mut self, replica: &mut ReplicaHost) -> bool {
         let is_undone = self.service.releases.must_go_on || !self.chance.once_in(16);
         if is_undone {
             replica.live.undo(&replica.failures.copy);
-            (replica.failures.is_partial, replica.failures.is_undone) = (false, true);
-            self.service.model.check_undone(&mut replica.live, replica.state);
-            self.note("step undone", replica.id);
+            self.note_undone(replica, "step undone");
         }
-        replica.core.undone(is_undone);
+        is_undone
+    }
+
+    fn note_undone(&mut self, replica: &mut ReplicaHost, event: &'static str) {
+        (replica.failures.is_partial, replica.failures.is_undone) = (false, true);
+        self.service.model.check_undone(&mut replica.live, replica.state);
+        self.note(event, replica.id);
     }
 
     pub(super) fn reload(&mut self, replica: &mut ReplicaHost, local: Nanos) {

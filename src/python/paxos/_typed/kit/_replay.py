@@ -17,11 +17,13 @@ import sys
 import tempfile
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any, NamedTuple
 
 from paxos._timers import Timers, _key
 
 from .._adapter import ServiceAdapter
+from ._undo import apply_or_undo
 
 HASH_SEEDS = (1, 2, 3, 4)
 """Two strings have the same order in all these processes once in eight times."""
@@ -116,12 +118,16 @@ def _replay(adapter: ServiceAdapter, events: list[Event]) -> Iterator[dict[str, 
     service, timers = adapter.machine, _RecordedTimers()
     if adapter.has_timers:
         service.timers = timers
+    adapter.set_switches(has_level_7=True, undoes_rejections=True)
     for method, arguments, now in events:
         timers.time = now
         if method == "on_timer":
             timers.cancel(*arguments)
         try:
-            reply = getattr(service if "apply" in method else adapter, method)(*arguments)
+            if "apply" in method:
+                reply = apply_or_undo(adapter, getattr(service, method), arguments[0], timers.copy)
+            else:
+                reply = getattr(adapter, method)(*arguments)
         except Exception as error:
             reply = type(error)
         is_refusal = isinstance(reply, bytes) and not reply.startswith(b'{"ok"')  # Its wording may vary.
@@ -160,3 +166,6 @@ class _RecordedTimers(Timers):
 
     def count(self) -> int:
         return len(self._due)
+
+    def copy(self) -> SimpleNamespace:
+        return SimpleNamespace(restore=functools.partial(setattr, self, "_due", dict(self._due)))
