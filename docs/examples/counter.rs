@@ -1,6 +1,6 @@
 //! A counter that has the same value everywhere: `cargo run --example counter [ID paxos.conf]`.
 
-use paxos::{Config, Context, FailureKind, Node, Rejection, Service};
+use paxos::{Config, Context, FailureKind, Node, Service};
 use serde::{Deserialize, Serialize};
 use signal_hook::{consts::SIGTERM, iterator::Signals};
 use std::{sync::Arc, thread, time::Duration};
@@ -20,11 +20,11 @@ impl Service for Counter {
     type Command = Command;
     type Reply = u64;
 
-    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> u64 {
         match command {
             Command::Count => self.value += 1,
         }
-        Ok(self.value)
+        self.value
     }
 }
 

@@ -22,14 +22,20 @@ impl Service for Locks {
     type Reply = u64;
     const HAS_TIMERS: bool = true;
 
-    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn check(&self, command: &Command, _: &Context<Self>) -> Result<(), Rejection> {
+        if let Command::Acquire { name, owner, .. } = command
+            && let Some(holder) = self.owners.get(name).filter(|holder| *holder != owner)
+        {
+            return Err(format!("{holder} holds {name}").into());
+        }
+        Ok(())
+    }
+
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> u64 {
         match command {
             Command::Acquire { name, owner, lease } => {
-                let holder = self.owners.entry(name.clone()).or_insert_with(|| owner.clone());
-                if *holder != owner {
-                    return Err(format!("{holder} holds {name}").into());
-                }
                 context.set_timer(&name, lease);
+                self.owners.insert(name, owner);
                 self.token += 1;
             }
             Command::Release { name, owner } => {
@@ -39,7 +45,7 @@ impl Service for Locks {
                 }
             }
         }
-        Ok(self.token)
+        self.token
     }
 
     fn on_timer(&mut self, name: &str, _: &mut Context<Self>) {

@@ -1,6 +1,6 @@
 //! The example of the README.
 
-use paxos::{Config, Context, Node, Rejection, Service};
+use paxos::{Config, Context, Node, Service};
 use serde::{Deserialize, Serialize};
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ impl Service for Counter {
     type Command = u64;
     type Reply = u64;
 
-    fn apply(&mut self, amount: u64, _: &mut Context<Self>) -> Result<u64, Rejection> {
-        self.0 = self.0.checked_add(amount).ok_or("that is too much")?;
-        Ok(self.0)
+    fn apply(&mut self, amount: u64, _: &mut Context<Self>) -> u64 {
+        self.0 = self.0.saturating_add(amount);
+        self.0
     }
 }
 

@@ -4,7 +4,7 @@
 //! half a minute, while the replica takes its digests and is asked for saves. `wrong` runs three replicas,
 //! spoils one, and measures how long that goes unnoticed. Each case has its own process, for its peak memory.
 
-use paxos::{Config, Context, FailureKind, Node, Rejection, Replica, Service, Typed};
+use paxos::{Config, Context, FailureKind, Node, Replica, Service, Typed};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
@@ -59,13 +59,12 @@ impl<T: Table> Service for Inventory<T> {
     type Command = Command;
     type Reply = ();
 
-    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, command: Command, _: &mut Context<Self>) {
         let (first, count) = match command {
             Command::Put { first, count } => (first, count),
             Command::Spoil => (RECORDS, self.is_faulty.into()),
         };
         self.items.extend(records(first, count));
-        Ok(())
     }
 
     fn on_restore(&mut self, previous: Self) {

@@ -3,7 +3,7 @@
 //! Each deposit emits an event. The subscribers are at the caller's replica.
 
 use super::{Bank, Command, TIMEOUT, median, rate, with_replica};
-use paxos::{Context, Error, EventStart, Rejection, Service, Typed};
+use paxos::{Context, Error, EventStart, Service, Typed};
 use serde::{Deserialize, Serialize};
 use std::task::{self, Waker};
 
@@ -25,10 +25,10 @@ impl Service for Announcer {
     const IS_NONBLOCKING: bool = true;
     const HAS_EVENTS: bool = true;
 
-    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> u64 {
         let (Command::Deposit { account, amount } | Command::Document { account, amount, .. }) = command;
         context.emit(&account, &amount);
-        Ok(self.0.deposit(account, amount))
+        self.0.deposit(account, amount)
     }
 }
 

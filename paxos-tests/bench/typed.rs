@@ -9,9 +9,7 @@
 
 mod subscribers;
 
-use paxos::{
-    Codec, Config, Context, Node, Rejection, Replica, Service, Snapshot, StateMachine, Typed, Value,
-};
+use paxos::{Codec, Config, Context, Node, Replica, Service, Snapshot, StateMachine, Typed, Value};
 use serde::{Deserialize, Serialize};
 use std::collections::{HashMap, VecDeque};
 use std::hint::black_box;
@@ -38,10 +36,10 @@ impl<const IS_BINARY: bool> Service for Bank<IS_BINARY> {
     const CODEC: Codec = if IS_BINARY { Codec::MessagePack } else { Codec::Json };
     const IS_NONBLOCKING: bool = true;
 
-    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, command: Command, _: &mut Context<Self>) -> u64 {
         let (Command::Deposit { account, amount } | Command::Document { account, amount, .. }) =
             black_box(command);
-        Ok(self.deposit(account, amount))
+        self.deposit(account, amount)
     }
 }
 

@@ -1,7 +1,7 @@
 //! Deploys whose authors have forgotten a version, or have changed a new field too early (invariant 38).
 
 use crate::cluster::{Cluster, PATIENCE, until};
-use paxos::{Agreement, Config, Context, Error, FailureKind, Node, Rejection, Replica, Service, Typed};
+use paxos::{Agreement, Config, Context, Error, FailureKind, Node, Replica, Service, Typed};
 use serde::{Deserialize, Serialize};
 use std::ops::RangeInclusive;
 
@@ -31,9 +31,8 @@ impl<const TAX: u64> Service for Till<TAX> {
     type Command = Command;
     type Reply = ();
 
-    fn apply(&mut self, Command::Bill(net): Command, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, Command::Bill(net): Command, _: &mut Context<'_, Self>) {
         self.total += net * (100 + TAX) / 100;
-        Ok(())
     }
 }
 
@@ -55,9 +54,8 @@ impl Service for ResettableTill {
     type Reply = ();
     const VERSIONS: RangeInclusive<u32> = 1..=2;
 
-    fn apply(&mut self, command: LaterCommand, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, command: LaterCommand, _: &mut Context<'_, Self>) {
         self.total = if let LaterCommand::Bill(net) = command { self.total + net * 121 / 100 } else { 0 };
-        Ok(())
     }
 }
 
@@ -77,9 +75,8 @@ impl<const HIGHEST: u32, const RESETS: bool> Service for CountingTill<HIGHEST, R
     type Reply = ();
     const VERSIONS: RangeInclusive<u32> = 1..=HIGHEST;
 
-    fn apply(&mut self, Command::Bill(net): Command, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, Command::Bill(net): Command, _: &mut Context<'_, Self>) {
         (self.total, self.bills) = (self.total + net * 119 / 100, self.bills + 1);
-        Ok(())
     }
 
     fn on_upgrade(&mut self, _: u32, _: &mut Context<'_, Self>) {

@@ -20,13 +20,16 @@ impl Service for Ticker {
     const EVENT_BYTES: usize = 2000;
     const IS_NONBLOCKING: bool = true;
 
-    fn apply(&mut self, key: String, context: &mut Context<Self>) -> Result<(), Rejection> {
+    fn check(&self, key: &String, _: &Context<Self>) -> Result<(), Rejection> {
         if key.is_empty() {
             return Err(Rejection::new("empty", "the key is empty").with_data(&[self.count]));
         }
+        Ok(())
+    }
+
+    fn apply(&mut self, key: String, context: &mut Context<Self>) {
         self.count += 1;
         context.emit(&key, &self.count);
-        Ok(())
     }
 }
 

@@ -85,11 +85,13 @@ macro_rules! release {
             const CODEC: Codec = if IS_BINARY { Codec::MessagePack } else { Codec::Json };
             $($($item)*)?
 
-            fn apply(&mut self, command: Self::Command, _: &mut Context<Self>) -> Result<u64, Rejection> {
-                let amount = sum(&json!(command));
-                $(if amount > $limit { return Err("too much".into()); })?
-                self.total += amount;
-                Ok(self.total)
+            $(fn check(&self, command: &Self::Command, _: &Context<Self>) -> Result<(), Rejection> {
+                if sum(&json!(command)) > $limit { Err("too much".into()) } else { Ok(()) }
+            })?
+
+            fn apply(&mut self, command: Self::Command, _: &mut Context<Self>) -> u64 {
+                self.total += sum(&json!(command));
+                self.total
             }
         }
     };

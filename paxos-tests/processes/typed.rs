@@ -6,8 +6,8 @@ mod locks;
 use crate::cluster::{Cluster, PATIENCE, until};
 use locks::{Command, Locks};
 use paxos::{
-    Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Rejection, Service, Snapshot,
-    StateMachine, Value, request_id,
+    Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Service, Snapshot, StateMachine,
+    Value, request_id,
 };
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
@@ -73,10 +73,10 @@ impl<const IS_NONBLOCKING: bool> Service for Kiosk<IS_NONBLOCKING> {
     type Reply = usize;
     const IS_NONBLOCKING: bool = IS_NONBLOCKING;
 
-    fn apply(&mut self, price: u64, _: &mut Context<Self>) -> Result<usize, Rejection> {
+    fn apply(&mut self, price: u64, _: &mut Context<Self>) -> usize {
         self.sales.push(price);
         assert!(price > 0, "nothing is free");
-        Ok(self.sales.len())
+        self.sales.len()
     }
 }
 
@@ -158,9 +158,9 @@ impl Service for Quotient {
     type Command = f64;
     type Reply = f64;
 
-    fn apply(&mut self, divisor: f64, _: &mut Context<Self>) -> Result<f64, Rejection> {
+    fn apply(&mut self, divisor: f64, _: &mut Context<Self>) -> f64 {
         self.value = 1.0 / divisor;
-        Ok(self.value)
+        self.value
     }
 }
 
@@ -173,9 +173,9 @@ impl Service for Till {
     type Command = Till;
     type Reply = u64;
 
-    fn apply(&mut self, payment: Till, _: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, payment: Till, _: &mut Context<Self>) -> u64 {
         self.euros += payment.euros;
-        Ok(self.euros)
+        self.euros
     }
 }
 
@@ -220,9 +220,8 @@ impl Service for Calendar {
     type Command = u64;
     type Reply = ();
 
-    fn apply(&mut self, earlier: u64, _: &mut Context<Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, earlier: u64, _: &mut Context<Self>) {
         self.start = UNIX_EPOCH - Duration::from_secs(earlier);
-        Ok(())
     }
 }
 
@@ -253,9 +252,9 @@ impl<const NUMBER: usize, const HIGHEST: u32> Service for Account<NUMBER, HIGHES
     const NAME: Option<&'static str> = Some(["first", "second"][NUMBER]);
     const VERSIONS: std::ops::RangeInclusive<u32> = 1..=HIGHEST;
 
-    fn apply(&mut self, amount: u64, context: &mut Context<Self>) -> Result<(u64, u32), Rejection> {
+    fn apply(&mut self, amount: u64, context: &mut Context<Self>) -> (u64, u32) {
         self.total += amount - self.fee;
-        Ok((self.total, context.version()))
+        (self.total, context.version())
     }
 
     fn on_upgrade(&mut self, _: u32, _: &mut Context<Self>) {
@@ -327,9 +326,9 @@ fn bytes_reach_the_log_in_binary_and_a_retry_may_be_json() {
         type Reply = usize;
         const CODEC: Codec = Codec::MessagePack;
 
-        fn apply(&mut self, bytes: Vec<u8>, _: &mut Context<Self>) -> Result<usize, Rejection> {
+        fn apply(&mut self, bytes: Vec<u8>, _: &mut Context<Self>) -> usize {
             self.0 += bytes.len();
-            Ok(self.0)
+            self.0
         }
     }
 

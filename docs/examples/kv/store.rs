@@ -69,29 +69,39 @@ impl Service for Store {
     // Snapshots of release 0.4 have the changes in the state.
     const RETIRED: &[&str] = &["Store.history", "Store.forgotten"];
 
-    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<Reply, Rejection> {
+    fn check(&self, command: &Command, _: &Context<Self>) -> Result<(), Rejection> {
         match command {
-            Command::Write { key, value, if_revision, ttl_ms, token } => {
-                self.check(&key, if_revision, token)?;
+            Command::Write { key, if_revision, token, .. } => self.check_write(key, *if_revision, *token),
+            Command::Lock { name, owner, .. } => match self.locks.get(name) {
+                Some(lock) if lock.owner != *owner => Err(format!("{} holds the lock", lock.owner).into()),
+                _ => Ok(()),
+            },
+            Command::Unlock { name, token } => match self.locks.get(name) {
+                Some(lock) if lock.token == *token => Ok(()),
+                _ => Err("the lock is not held with this token".into()),
+            },
+        }
+    }
+
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Reply {
+        match command {
+            Command::Write { key, value, ttl_ms, .. } => {
                 let timer = format!("key/{key}");
                 match ttl_ms.filter(|_| value.is_some()) {
                     Some(ttl) => context.set_timer(&timer, Duration::from_millis(ttl)),
                     None => _ = context.cancel_timer(&timer),
                 }
-                Ok(Reply::Revision(self.write(key, value, context)))
+                Reply::Revision(self.write(key, value, context))
             }
             Command::Lock { name, owner, ttl_ms } => {
-                let token = self.lock(&name, owner)?;
+                let token = self.lock(&name, owner);
                 context.set_timer(&format!("lock/{name}"), Duration::from_millis(ttl_ms));
-                Ok(Reply::Token(token))
+                Reply::Token(token)
             }
             Command::Unlock { name, token } => {
-                if self.locks.get(&name).is_none_or(|lock| lock.token != token) {
-                    return Err("the lock is not held with this token".into());
-                }
                 self.locks.remove(&name);
                 context.cancel_timer(&format!("lock/{name}"));
-                Ok(Reply::Token(token))
+                Reply::Token(token)
             }
         }
     }
@@ -110,7 +120,7 @@ impl Store {
         self.entries.get(key).cloned()
     }
 
-    fn check(&self, key: &str, if_revision: Option<u64>, token: Option<u64>) -> Result<(), Rejection> {
+    fn check_write(&self, key: &str, if_revision: Option<u64>, token: Option<u64>) -> Result<(), Rejection> {
         let current = self.entries.get(key).map_or(0, |entry| entry.revision);
         if if_revision.is_some_and(|expected| expected != current) {
             let reason = format!("the key has revision {current}");
@@ -135,16 +145,12 @@ impl Store {
     }
 
     /// Returns the token.
-    fn lock(&mut self, name: &str, owner: String) -> Result<u64, Rejection> {
+    fn lock(&mut self, name: &str, owner: String) -> u64 {
         let lock = self.locks.entry(name.into()).or_insert_with(|| {
             self.revision += 1;
-            Lock { owner: owner.clone(), token: self.revision }
+            Lock { owner, token: self.revision }
         });
-        if lock.owner == owner {
-            Ok(lock.token)
-        } else {
-            Err(format!("{} holds the lock", lock.owner).into())
-        }
+        lock.token
     }
 }
 

@@ -102,6 +102,8 @@ def build(source: Source, needs: Collection[str]) -> Build:
         if source.commit:
             shutil.rmtree(tree / PEERS, ignore_errors=True)
             shutil.copytree(ROOT / PEERS, tree / PEERS, ignore=shutil.ignore_patterns("target"))
+            for path in (tree / PEERS).rglob("ours/src/*.rs"):
+                path.write_text(fit_services(path.read_text(), tree))
         (programs / MEMBER).unlink(missing_ok=True)
         shutil.copy(build_peer(MEMBER, tree), programs)
     return Build(source.name, programs, tree)
@@ -181,9 +183,13 @@ def compile_driver(program: Path, tree: Path, files: list[Path]) -> None:
     libraries = {crate: last_named(f"lib{crate}.rlib", files) for crate in driver.crates}
     command = ["rustc", "--edition=2024", "-Copt-level=3", "-Cstrip=debuginfo", "-o", str(program)]
     command += [f"-Ldependency={directory}" for directory in sorted({path.parent for path in files})]
-    command.append(str(driver.sources[0]))
+    texts = [fit_services(path.read_text(), tree) for path in driver.sources]
+    folder = program.with_suffix(".sources")
+    folder.mkdir(exist_ok=True)
+    for path, text in zip(driver.sources, texts, strict=True):
+        (folder / path.name).write_text(text)
+    command.append(str(folder / driver.sources[0].name))
     command += [f"--extern={crate}={path}" for crate, path in libraries.items()]
-    texts = [path.read_text() for path in driver.sources]
     times = [path.stat().st_mtime_ns for path in libraries.values()]
     inputs = hashlib.sha256(repr((command, texts, times)).encode()).hexdigest()
     stamp = program.with_suffix(".inputs")
@@ -192,6 +198,14 @@ def compile_driver(program: Path, tree: Path, files: list[Path]) -> None:
         stamp.unlink(missing_ok=True)
         run(command, tree)
         stamp.write_text(inputs)
+
+
+def fit_services(source: str, tree: Path) -> str:
+    """Before release 0.11, a typed service had no `check`, and its `apply` returned a Result."""
+    if any("fn check(" in path.read_text() for path in tree.glob("src/api/embed/typed/service.rs")):
+        return source
+    apply = r"(?ms)^( *)(fn apply\([^\n]*Context<Self>\)) -> (\w+) (\{$.*?^\1\})"
+    return re.sub(apply, r"\1\2 -> Result<\3, paxos::Rejection> { Ok(\4) }", source)
 
 
 def run(command: Collection[str | Path], directory: Path) -> str:

@@ -116,7 +116,7 @@ impl Service for Ledger {
     const HAS_EVENTS: bool = true;
     const EVENT_BYTES: usize = 1 << 20;
 
-    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> u64 {
         let balance = if context.version() < 2 { &mut self.euros } else { &mut self.cents };
         match command {
             Command::Deposit { amount, note } => {
@@ -126,8 +126,12 @@ impl Service for Ledger {
             }
             Command::Withdraw { amount } => {
                 context.emit("money/wanted", &amount);
-                let rejection = Rejection::new("overdrawn", "too little is left");
-                *balance = balance.checked_sub(amount).ok_or(rejection.with_data(balance))?;
+                if amount > *balance {
+                    // The stored histories have the event, so `check` cannot reject this.
+                    let rejection = Rejection::new("overdrawn", "too little is left");
+                    return context.reject_keeping_changes(rejection.with_data(balance));
+                }
+                *balance -= amount;
             }
             Command::Keep(sample) => {
                 context.emit("kept/é", &sample.figures);
@@ -141,7 +145,7 @@ impl Service for Ledger {
             }
             Command::Clear => self.samples.clear(),
         }
-        Ok(*balance)
+        *balance
     }
 
     fn on_timer(&mut self, key: &str, context: &mut Context<Self>) {

@@ -1,4 +1,4 @@
-//! `typed CONF ID KIND`: a node with a typed service of release 0.4.0. Never adapt it to a change.
+//! `typed CONF ID KIND`: a node with a typed service of release 0.4.0. Adapt it only as the changelog says.
 //!
 //! KIND is `unnamed`, or the name of a service with two versions: `upgraded` or `waiting`. The program
 //! closes in order when its input ends, and answers each line of it:
@@ -130,23 +130,29 @@ impl<const KIND: usize> Service for Store<KIND> {
     const VERSIONS: RangeInclusive<u32> = 1..=[1, 2, 2][KIND];
     const HAS_TIMERS: bool = true;
 
-    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Result<Self::Reply, Rejection> {
+    fn check(&self, command: &Command, _: &Context<Self>) -> Result<(), Rejection> {
+        match command {
+            Command::Put { number, .. } if self.samples.contains_key(number) => Err("taken".into()),
+            Command::Timer { seconds: 0 } => Err("too soon".into()),
+            _ => Ok(()),
+        }
+    }
+
+    fn apply(&mut self, command: Command, context: &mut Context<Self>) -> Self::Reply {
         let mut echo = None;
         match command {
             Command::Count => {}
-            Command::Put { number, .. } if self.samples.contains_key(&number) => return Err("taken".into()),
             Command::Put { number, sample } => {
                 self.samples.insert(number, Sample::clone(&sample));
                 echo = Some(sample);
             }
-            Command::Timer { seconds: 0 } => return Err("too soon".into()),
             Command::Timer { seconds } => {
                 context.set_timer(&format!("⏰{seconds}"), Duration::from_secs(seconds))
             }
         }
         APPLIED.fetch_add(1, Ordering::Relaxed);
         self.stamps.push((context.version(), context.now().as_secs()));
-        Ok((self.stamps.len(), echo))
+        (self.stamps.len(), echo)
     }
 
     fn on_timer(&mut self, key: &str, _: &mut Context<Self>) {

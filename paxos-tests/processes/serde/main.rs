@@ -2,7 +2,7 @@
 
 mod values;
 
-use paxos::{Agreement, CallError, Config, Context, Error, Node, Rejection, Replica, Service, Typed};
+use paxos::{Agreement, CallError, Config, Context, Error, Node, Replica, Service, Typed};
 use rust_decimal::Decimal;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -56,14 +56,13 @@ impl<R: Release> Service for Book<R> {
     type Reply = ();
     const VERSIONS: RangeInclusive<u32> = 1..=R::VERSION;
 
-    fn apply(&mut self, command: Layout<R>, _: &mut Context<Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, command: Layout<R>, _: &mut Context<Self>) {
         // No command can carry a negated zero, because reading drops the sign.
         if matches!(command, Layout::Tagged(Tagged::Clear)) {
             self.entries =
                 layouts(Required { decimal: -Decimal::new(0, 2), ..Required::new() }, R::default()).into();
         }
         self.entries.push(command);
-        Ok(())
     }
 }
 

@@ -1,7 +1,7 @@
 //! Events in fixtures and in simulations.
 
 use paxos::testing::{Fixture, Random, Simulation};
-use paxos::{Context, Rejection, Service, Typed};
+use paxos::{Context, Service, Typed};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::ops::RangeInclusive;
@@ -27,7 +27,7 @@ impl<const RELEASE: u8> Service for Bell<RELEASE> {
     const HAS_EVENTS: bool = true;
     const EVENT_BYTES: usize = 200;
 
-    fn apply(&mut self, seconds: u64, context: &mut Context<Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, seconds: u64, context: &mut Context<Self>) {
         *self = Bell { seconds, left: 3 };
         context.set_timer("ring", Duration::from_secs(seconds));
         if RELEASE == READS_CLOCK {
@@ -35,7 +35,6 @@ impl<const RELEASE: u8> Service for Bell<RELEASE> {
         } else if RELEASE == WITHOUT_VERSION || context.version() == 2 {
             context.emit("set", &(1.0 / seconds as f64));
         }
-        Ok(())
     }
 
     fn on_timer(&mut self, key: &str, context: &mut Context<Self>) {
@@ -76,10 +75,10 @@ impl<const HAS_NOTE: bool, const STEP: u64> Service for Shop<HAS_NOTE, STEP> {
     type Reply = Value;
     const HAS_EVENTS: bool = true;
 
-    fn apply(&mut self, id: u64, context: &mut Context<Self>) -> Result<Value, Rejection> {
+    fn apply(&mut self, id: u64, context: &mut Context<Self>) -> Value {
         let order = if HAS_NOTE { json!([{"id": id * STEP, "note": ""}]) } else { json!([{"id": id}]) };
         context.emit("placed", &order);
-        Ok(order)
+        order
     }
 }
 

@@ -15,12 +15,16 @@ impl<const HIGHEST: u32, const SINCE: u32> Service for Account<HIGHEST, SINCE> {
     type Reply = i64;
     const VERSIONS: RangeInclusive<u32> = 1..=HIGHEST;
 
-    fn apply(&mut self, amount: i64, context: &mut Context<Self>) -> Result<i64, Rejection> {
-        if amount < 0 && context.version() < SINCE {
+    fn check(&self, amount: &i64, context: &Context<Self>) -> Result<(), Rejection> {
+        if *amount < 0 && context.version() < SINCE {
             return Err(format!("release {HIGHEST} takes no withdrawal yet").into());
         }
+        Ok(())
+    }
+
+    fn apply(&mut self, amount: i64, _: &mut Context<Self>) -> i64 {
         self.0 += amount;
-        Ok(self.0)
+        self.0
     }
 }
 
@@ -59,9 +63,9 @@ impl Service for Till {
     type Command = Sale;
     type Reply = u64;
 
-    fn apply(&mut self, sale: Sale, _: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, sale: Sale, _: &mut Context<Self>) -> u64 {
         self.total += sale.price;
-        Ok(self.total)
+        self.total
     }
 }
 
@@ -86,10 +90,10 @@ impl<const SINCE: u32, const IS_BINARY: bool> Service for CountingTill<SINCE, IS
     const VERSIONS: RangeInclusive<u32> = 1..=2;
     const CODEC: Codec = if IS_BINARY { Codec::MessagePack } else { Codec::Json };
 
-    fn apply(&mut self, sale: TippedSale, context: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, sale: TippedSale, context: &mut Context<Self>) -> u64 {
         self.sales += u64::from(context.version() >= SINCE);
         self.total += sale.price + sale.tip;
-        Ok(self.total)
+        self.total
     }
 }
 
@@ -138,9 +142,7 @@ fn a_new_argument_that_no_shape_shows_is_found() {
                 type Reply = ();
                 const VERSIONS: RangeInclusive<u32> = 1..=$highest;
 
-                fn apply(&mut self, _: Self::Command, _: &mut Context<Self>) -> Result<(), Rejection> {
-                    Ok(())
-                }
+                fn apply(&mut self, _: Self::Command, _: &mut Context<Self>) {}
             }
         };
     }

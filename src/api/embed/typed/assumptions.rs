@@ -5,7 +5,7 @@
 
 use super::json::{self, Form};
 use super::trace::schema_of;
-use super::{Codec, Context, Rejection, Service};
+use super::{Codec, Context, Service};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -28,9 +28,7 @@ impl<T: Serialize + DeserializeOwned + 'static> Service for Taking<T> {
     type Command = T;
     type Reply = ();
 
-    fn apply(&mut self, _: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
-        Ok(())
-    }
+    fn apply(&mut self, _: T, _: &mut Context<'_, Self>) {}
 }
 
 /// The recorded form of a command of this type, and of the first type that it refers to.

@@ -25,7 +25,7 @@ const FAILED_TEXT_MAX: usize = 500;
 /// assert_eq!((rejection.code(), rejection.data()), (Some("sold-out"), Ok(3)));
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rejection(Box<Grounds>); // The box keeps the result of `apply` small.
+pub struct Rejection(Box<Grounds>); // The box keeps the result of `check` small.
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Grounds {

@@ -13,7 +13,8 @@ use std::time::Duration;
 /// A replicated state, and what commands do to it. Snapshots and digests follow from its type.
 ///
 /// [`Node::service`](crate::Node::service) runs one. All replicas apply the same commands in the same
-/// order, so `apply` must not depend on the host's clock, on random numbers, or on the order of a hash map.
+/// order, so `check` and `apply` must not depend on the host's clock, on random numbers, or on the order of a
+/// hash map.
 ///
 /// Calls wait while a replica clones the state for a snapshot or a digest. Another thread does the rest,
 /// and reads each snapshot back before it counts.
@@ -33,9 +34,13 @@ use std::time::Duration;
 ///     type Command = u32;
 ///     type Reply = u32;
 ///
-///     fn apply(&mut self, wanted: u32, _: &mut Context<Self>) -> Result<u32, Rejection> {
-///         self.left = self.left.checked_sub(wanted).ok_or("too few are left")?;
-///         Ok(self.left)
+///     fn check(&self, wanted: &u32, _: &Context<Self>) -> Result<(), Rejection> {
+///         if *wanted <= self.left { Ok(()) } else { Err("too few are left".into()) }
+///     }
+///
+///     fn apply(&mut self, wanted: u32, _: &mut Context<Self>) -> u32 {
+///         self.left -= wanted;
+///         self.left
 ///     }
 /// }
 ///
@@ -80,17 +85,18 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// Whether replicas compare digests of the state. Each digest needs a clone of it.
     const HAS_DIGEST: bool = true;
 
-    /// Applies the next command. A panic is undone, which costs a restore of the state, and the caller gets
-    /// [`Error::Failed`](crate::Error::Failed).
+    /// Decides whether the next command is applied. Every replica runs this just before [`Service::apply`], on the
+    /// same state. It can change nothing, so a rejection has no effect.
     ///
     /// # Errors
-    /// The caller gets [`Error::Rejected`](crate::Error::Rejected). Nothing is rolled back, so reject a
-    /// command before you change the state.
-    fn apply(
-        &mut self,
-        command: Self::Command,
-        context: &mut Context<'_, Self>,
-    ) -> Result<Self::Reply, Rejection>;
+    /// The caller gets [`Error::Rejected`](crate::Error::Rejected).
+    fn check(&self, _command: &Self::Command, _context: &Context<'_, Self>) -> Result<(), Rejection> {
+        Ok(())
+    }
+
+    /// Applies a command that has passed [`Service::check`]. A panic is undone, which costs a restore of the state,
+    /// and the caller gets [`Error::Failed`](crate::Error::Failed).
+    fn apply(&mut self, command: Self::Command, context: &mut Context<'_, Self>) -> Self::Reply;
 
     /// A timer has fired, at the same place in the order on every replica. A panic is undone, and the timer
     /// fires again later.
@@ -108,10 +114,12 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
 /// What a [`Service`] may know and do beside its state. All of it is the same on every replica.
 #[derive(Debug)]
 pub struct Context<'a, S> {
-    pub(super) effects: &'a mut SideEffects,
-    pub(super) position: Option<Position>,
-    pub(super) version: u32,
-    pub(super) service: PhantomData<fn(&S)>,
+    effects: &'a mut SideEffects,
+    position: Option<Position>,
+    version: u32,
+    /// See [`Context::reject_keeping_changes`].
+    pub(super) rejection: Option<Rejection>,
+    service: PhantomData<fn(&S)>,
 }
 
 /// What a service changes beside its state.
@@ -122,7 +130,12 @@ pub(super) struct SideEffects {
     pub(super) emitted: Option<Vec<Emission>>,
 }
 
-impl<S: Service> Context<'_, S> {
+impl<'a, S: Service> Context<'a, S> {
+    #[inline]
+    pub(super) fn new(effects: &'a mut SideEffects, position: Option<Position>, version: u32) -> Self {
+        Context { effects, position, version, rejection: None, service: PhantomData }
+    }
+
     /// The place of the command in the order. A timer or an upgrade has none.
     pub fn position(&self) -> Option<Position> {
         self.position
@@ -133,10 +146,38 @@ impl<S: Service> Context<'_, S> {
         self.version
     }
 
+    /// Gives the caller of [`Service::apply`] this rejection in place of the reply, and **keeps all that the command
+    /// changes**, with its timers and events. That suits a count of wrong passwords. Other rejections belong in
+    /// [`Service::check`].
+    ///
+    /// The result only stands in for the reply that `apply` must return. If your reply has no default, call
+    /// `reject_keeping_changes::<()>`, and return any reply.
+    ///
+    /// ```
+    /// # use paxos_broadcast::{Context, Service};
+    /// # #[derive(Clone, serde::Serialize, serde::Deserialize)]
+    /// # struct Safe { code: u32, wrong_tries: u32, contents: String }
+    /// # impl Service for Safe {
+    /// #     type Command = u32;
+    /// #     type Reply = String;
+    /// fn apply(&mut self, code: u32, context: &mut Context<Self>) -> String {
+    ///     if code != self.code {
+    ///         self.wrong_tries += 1;
+    ///         return context.reject_keeping_changes("the code is wrong");
+    ///     }
+    ///     self.contents.clone()
+    /// }
+    /// # }
+    /// ```
+    pub fn reject_keeping_changes<T: Default>(&mut self, rejection: impl Into<Rejection>) -> T {
+        self.rejection = Some(rejection.into());
+        T::default()
+    }
+
     /// Tells [subscribers](crate::Replica::events) that something has happened. They filter by a prefix of the
     /// key, and get the value as JSON, or `{"unencodable":"why"}` if JSON cannot hold it.
     ///
-    /// A later rejection does not take the event back. To change what a command emits, add a version.
+    /// To change what a command emits, add a version.
     pub fn emit(&mut self, key: &str, value: &(impl Serialize + ?Sized)) {
         const { assert!(S::HAS_EVENTS, "a service that emits events needs `const HAS_EVENTS: bool = true;`") };
         if let Some(emitted) = &mut self.effects.emitted {

@@ -34,9 +34,8 @@ impl<T: Data, const VERSION: u32> Service for Holder<T, VERSION> {
     const VERSIONS: RangeInclusive<u32> = 1..=VERSION;
     const RETIRED: &'static [&'static str] = &["Plain.retired"];
 
-    fn apply(&mut self, value: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, value: T, _: &mut Context<'_, Self>) {
         self.value = Some(value);
-        Ok(())
     }
 
     fn on_restore(&mut self, previous: Self) {

@@ -109,9 +109,7 @@ impl<T: Data> Service for Successor<T> {
     type Command = T;
     type Reply = ();
 
-    fn apply(&mut self, _: T, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
-        Ok(())
-    }
+    fn apply(&mut self, _: T, _: &mut Context<'_, Self>) {}
 }
 
 #[test]

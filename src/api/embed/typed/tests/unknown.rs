@@ -118,9 +118,7 @@ fn a_named_service_checks_its_own_commands_in_both_codecs() {
         type Reply = ();
         const NAME: Option<&'static str> = Some("tips");
 
-        fn apply(&mut self, _: Tip, _: &mut Context<'_, Self>) -> Result<(), Rejection> {
-            Ok(())
-        }
+        fn apply(&mut self, _: Tip, _: &mut Context<'_, Self>) {}
     }
     let shape = Typed::new(Named).shape().unwrap();
     for codec in [Codec::Json, Codec::MessagePack] {

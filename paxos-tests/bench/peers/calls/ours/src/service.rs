@@ -4,7 +4,7 @@ use crate::TIMEOUT;
 use anyhow::{Result, bail};
 use member::callers::{self, Backend, Put};
 use member::{Machine, Reply, Request, Status};
-use paxos::{Context, Node, PendingReply, Rejection, Replica, Service, Typed};
+use paxos::{Context, Node, PendingReply, Replica, Service, Typed};
 use serde::{Deserialize, Serialize};
 
 #[derive(Clone, Serialize, Deserialize)]
@@ -17,8 +17,8 @@ impl<const NONBLOCKING: bool> Service for Store<NONBLOCKING> {
     type Reply = Reply;
     const IS_NONBLOCKING: bool = NONBLOCKING;
 
-    fn apply(&mut self, put: Put, _: &mut Context<Self>) -> Result<Reply, Rejection> {
-        Ok(self.machine.apply(&put.key()))
+    fn apply(&mut self, put: Put, _: &mut Context<Self>) -> Reply {
+        self.machine.apply(&put.key())
     }
 }
 
