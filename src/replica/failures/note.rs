@@ -1,4 +1,4 @@
-//! What replicas write into the log about a callback that has failed.
+//! What replicas write into the log about a callback that has failed, and to ask for a comparison.
 //!
 //! A note is a tick with a text. Release 0.9 and other services ignore the text, so it needs no protocol level.
 
@@ -14,6 +14,7 @@ const REJECTED: u64 = 1;
 const LEFT: u64 = 2;
 const PASSED: u64 = 3;
 const VOID: u64 = 4;
+const COMPARE: u64 = 5;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note<'a> {
@@ -27,6 +28,8 @@ pub enum Note<'a> {
     Passed(Step),
     /// A verdict: the step has no effect, and its caller gets this reply.
     Void { step: Step, first_vote: ValueId, reply: &'a [u8] },
+    /// The sender has started, and asks all replicas for a digest of the state after this note.
+    Compare,
 }
 
 impl<'a> Note<'a> {
@@ -49,6 +52,7 @@ impl<'a> Note<'a> {
             )),
             PASSED => Note::Passed(take_step(from)?),
             VOID => Note::Void { step: take_step(from)?, first_vote: take_id(from)?, reply: from },
+            COMPARE => Note::Compare,
             _ => return None,
         })
     }
@@ -62,6 +66,7 @@ impl<'a> Note<'a> {
             Note::Left(Position { log_id, instance, index, .. }) => {
                 put_numbers(&mut text, [LEFT, log_id.into(), instance, index.into()]);
             }
+            Note::Compare => put_numbers(&mut text, [COMPARE]),
             Note::Passed(step) => put_step(&mut text, PASSED, step),
             Note::Void { step, first_vote, reply } => {
                 put_step(&mut text, VOID, step);
@@ -104,7 +109,9 @@ mod tests {
     fn only_its_own_service_reads_a_note_and_only_a_whole_one() {
         let (own, other) = ("shop".parse().unwrap(), ServiceName::NONE);
         let left = Note::Left(Position::new(8, 9, 10));
-        for note in [Note::Failed(STEP), Note::Rejected(STEP), left, Note::Passed(STEP), VOID_NOTE] {
+        for note in
+            [Note::Failed(STEP), Note::Rejected(STEP), left, Note::Passed(STEP), VOID_NOTE, Note::Compare]
+        {
             let text = note.write(own);
             assert_eq!((Note::parse(own, &text), Note::parse(other, &text)), (Some(note), None));
             assert!((0..text.len() - b"why".len()).all(|cut| Note::parse(own, &text[..cut]).is_none()));
