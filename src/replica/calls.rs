@@ -9,12 +9,14 @@
 //! Calls get consecutive ids, and are tracked and answered in ranges. So a call allocates nothing here.
 //! [`Admission`] bounds the submitted calls, and [`CALL_QUEUE`] the others.
 
+mod answer_mark;
 mod group_commit;
 mod queue;
 mod reads;
 mod reply_batch;
 mod wait_list;
 
+pub use answer_mark::{AnswerMark, UnansweredCalls};
 pub use reply_batch::{ReplyBatch, ReplySlice};
 
 use super::admission::Admission;
@@ -28,9 +30,10 @@ use crate::limits::{CALL_QUEUE, MS, VALUE_MAX};
 use crate::protocol::Nanos;
 use crate::protocol::client::Client;
 use crate::protocol::safety::sessions::Session;
+use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
-use core::ops::Range;
+use core::ops::{Deref, Range};
 use group_commit::{Backlog, GroupCommit};
 use queue::CommandQueue;
 use reads::{Read, ReadState};
@@ -135,6 +138,8 @@ pub struct Calls {
     /// [`Calls::clear`] has met submitted calls.
     has_cleared_calls: bool,
     is_abandoned: bool,
+    /// The host sets this before the first call, if it can keep a mark.
+    pub answer_mark: Option<Box<dyn Deref<Target = AnswerMark> + Send>>,
 }
 
 /// Consecutive calls whose commands are also consecutive in the session.
@@ -307,7 +312,11 @@ impl Calls {
 
     /// The state holds this much of the client's session.
     pub(super) fn advance(&mut self, latest: &Session, client: &Client) {
-        self.session = Some(*latest);
+        let is_new =
+            self.session.replace(*latest).is_none_or(|known| known.incarnation != latest.incarnation);
+        if let Some(mark) = self.answer_mark.as_ref().filter(|_| is_new) {
+            mark.begin(latest.incarnation, latest.former);
+        }
         self.skip_through(latest.values - latest.former);
         self.pass_marks(latest, client);
     }
@@ -469,6 +478,9 @@ impl Calls {
         while let Some(span) = self.submitted.front_mut().filter(|span| span.number <= last) {
             let count = span.len().min(last + 1 - span.number);
             let calls = span.calls.start..span.calls.start + count;
+            if let (Some(mark), Some(session)) = (&self.answer_mark, &self.session) {
+                mark.answer_below(session.former + span.number - 1 + count);
+            }
             self.answers.push_back(HeldAnswer { calls, first: first(span.number) });
             span.calls.start += count;
             span.number += count;

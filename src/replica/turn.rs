@@ -58,6 +58,9 @@ impl Replica {
         if turn.is_current {
             self.advance(calls, latest, client);
         }
+        if self.failures.set_session(client.certain_session()) {
+            self.digests.announce();
+        }
         self.failures.submit(latest, client) | calls.submit(client, now)
     }
 }

@@ -89,6 +89,16 @@ record! {
     }
 }
 
+record! {
+    /// In the comparison of a typed service: which code the replica runs. Replicas with the same code fail alike.
+    pub struct RunningCode: 16 bytes {
+        /// The session of the replica's client.
+        pub session: U64,
+        /// A hash of the code.
+        pub hash: U64 as Hex,
+    }
+}
+
 /// Declares each extension once, with its tag.
 macro_rules! extensions {
     ($($field:ident: $type:ident = $tag:literal,)+) => {
@@ -141,6 +151,7 @@ extensions! {
     whole_digest: WholeDigest = 4,
     log_level: LogLevel = 5,
     only_copy: OnlyCopy = 6,
+    running_code: RunningCode = 7,
 }
 
 const MALFORMED: Refusal = Refusal::Field("a malformed extension");
@@ -213,7 +224,8 @@ pub(crate) fn extended<'a, T: View>(
 
 impl fmt::Display for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extensions { path_rate, failed_task, failures, whole_digest, log_level, only_copy } = self;
+        let Extensions { path_rate, failed_task, failures, whole_digest, log_level, only_copy, running_code } =
+            self;
         if let Some(rate) = path_rate.filter(|rate| rate.bytes_per_second > 0) {
             write!(f, " path {} B/s", rate.bytes_per_second)?;
         }
@@ -236,6 +248,9 @@ impl fmt::Display for Extensions {
         }
         if let Some(OnlyCopy { first }) = only_copy.filter(|only| only.first < u64::MAX) {
             write!(f, " only copy from i{first}")?;
+        }
+        if let Some(RunningCode { session, hash }) = running_code {
+            write!(f, " session {session} runs code {:016x}", hash.get())?;
         }
         log_level.map_or(Ok(()), |LogLevel { level }| write!(f, " level {level}"))
     }

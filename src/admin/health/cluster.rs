@@ -211,9 +211,8 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
             && let Some(replica) = &mut process.replica
         {
-            let whole_digest = packet.extensions().whole_digest;
             replica.comparison =
-                Some(crate::protocol::learner::ReplicaComparison { report: *report, whole_digest });
+                Some(crate::protocol::learner::ReplicaComparison::new(*report, packet.extensions()));
         }
         if let Body::KeyList(list, accepted) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))

@@ -2,6 +2,7 @@
 //!
 //! A note is a tick with a text. Release 0.9 and other services ignore the text, so it needs no protocol level.
 
+use crate::calls::UnansweredCalls;
 use crate::envelope::{Envelope, put_numbers, take_number};
 use crate::protocol::safety::value_list::{Position, ValueOrigin};
 use crate::service::{Step, ValueId};
@@ -15,6 +16,7 @@ const LEFT: u64 = 2;
 const PASSED: u64 = 3;
 const VOID: u64 = 4;
 const COMPARE: u64 = 5;
+const UNANSWERED: u64 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note<'a> {
@@ -24,6 +26,8 @@ pub enum Note<'a> {
     Rejected(Step),
     /// A vote on all later values: this run of the sender ends with the value at this position.
     Left(Position),
+    /// A vote for an earlier run of the sender, which was killed.
+    Unanswered(UnansweredCalls),
     /// A verdict: the sender has applied the step.
     Passed(Step),
     /// A verdict: the step has no effect, and its caller gets this reply.
@@ -52,6 +56,9 @@ impl<'a> Note<'a> {
             )),
             PASSED => Note::Passed(take_step(from)?),
             VOID => Note::Void { step: take_step(from)?, first_vote: take_id(from)?, reply: from },
+            UNANSWERED => {
+                Note::Unanswered(UnansweredCalls { session: take_number(from)?, from: take_number(from)? })
+            }
             COMPARE => Note::Compare,
             _ => return None,
         })
@@ -66,6 +73,7 @@ impl<'a> Note<'a> {
             Note::Left(Position { log_id, instance, index, .. }) => {
                 put_numbers(&mut text, [LEFT, log_id.into(), instance, index.into()]);
             }
+            Note::Unanswered(calls) => put_numbers(&mut text, [UNANSWERED, calls.session, calls.from]),
             Note::Compare => put_numbers(&mut text, [COMPARE]),
             Note::Passed(step) => put_step(&mut text, PASSED, step),
             Note::Void { step, first_vote, reply } => {
