@@ -107,6 +107,41 @@ fn a_command_that_panics_fails_alone() {
     });
 }
 
+/// It refuses the code 0 at once, and counts the other wrong ones.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Safe {
+    tries: u64,
+}
+
+impl Service for Safe {
+    type Command = u64;
+    type Reply = u64;
+
+    fn check(&self, code: &u64, _: &Context<Self>) -> Result<(), paxos::Rejection> {
+        assert!(*code < 100, "the dial ends at 99");
+        if *code == 0 { Err("that is no code".into()) } else { Ok(()) }
+    }
+
+    fn apply(&mut self, code: u64, context: &mut Context<Self>) -> u64 {
+        self.tries += 1;
+        if code == 42 { self.tries } else { context.reject_keeping_changes("the code is wrong") }
+    }
+
+    fn on_restore(&mut self, _: Self) {
+        self.tries = u64::MAX;
+    }
+}
+
+#[test]
+fn check_changes_nothing_and_needs_no_undo_and_apply_keeps_a_change_only_by_saying_so() {
+    let (_cluster, [node]) = nodes();
+    let safe = node.service(Safe::default()).unwrap();
+    assert_eq!(safe.try_execute(&0, PATIENCE), Ok(Err("that is no code".into())));
+    assert_eq!(safe.try_execute(&7, PATIENCE), Ok(Err("the code is wrong".into())));
+    assert!(matches!(safe.execute(&100, PATIENCE), Err(CallError::Refused(Error::Failed(_)))));
+    assert_eq!(safe.execute(&42, PATIENCE), Ok(2));
+}
+
 #[test]
 fn waits_end_with_readiness_a_state_leadership_and_failure() {
     let (_cluster, nodes) = nodes::<3>();

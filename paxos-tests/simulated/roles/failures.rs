@@ -129,15 +129,88 @@ fn replicas_whose_first_batch_fails_hear_each_other_and_go_on() {
 
 #[test]
 fn a_replica_is_not_ready_while_a_vote_is_overdue() {
-    // Replica 3 opens its session with a sound call, so that the next proposal holds the bad one.
+    // Replica 3 opens its session with a sound call, so that the next proposal holds the bad one. It has other code,
+    // so no peer votes for it.
     let script = |_| {
         format!(
-            "{NODES}; 3 replicas; {OPENING}; replica 3 gets 1 call; {ANSWER}; pass 3s; replicas must go on; \
+            "{NODES}; replica 3 has a typo; 3 replicas; {OPENING}; replica 3 gets 1 call; {ANSWER}; pass 3s; replicas must go on; \
              delay 20ms; replica 3 gets 1 bad call; wait for 2a at most 200ms; replica 3 is cut off; pass 5s; \
              expect node 1 ready; pass 4s; expect node 1 not ready; heal; {ANSWER}; expect 1 void step"
         )
     };
     sweep_and(2, script, |world| assert_eq!(count(world, "replica halted"), 0));
+}
+
+/// Replica 3 opens its session with a sound call, so that the next proposal holds the bad one.
+const BAD_CALL_AT_3: &str = "replica 3 gets 1 call; expect replicas answer within 20s; pass 3s; \
+    replicas must go on; delay 20ms; replica 3 gets 1 bad call; wait for 2a at most 200ms";
+
+#[test]
+fn peers_with_the_same_code_vote_for_a_replica_that_dies_at_a_bad_call() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas; {OPENING}; {BAD_CALL_AT_3}; crash replica 3; pass 8s; expect 1 void step"
+        )
+    };
+    sweep_and(2, script, |world| assert_eq!(count(world, "replica halted"), 0));
+}
+
+#[test]
+fn a_restarted_replica_votes_for_its_killed_run() {
+    let script = |_| {
+        format!(
+            "{NODES}; replica 3 has a typo; 3 replicas; {OPENING}; {BAD_CALL_AT_3}; crash replica 3; pass 8s; \
+             expect 0 void steps; revive replica 3; pass 5s; expect 1 void step; {ANSWER}"
+        )
+    };
+    sweep_and(2, script, |world| assert_eq!(count(world, "replica halted"), 0));
+}
+
+#[test]
+fn a_late_rejection_is_undone_without_a_vote_also_after_a_restart() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with timers; {OPENING}; replicas must go on; replica 1 gets 3 late calls; \
+             replicas get 9 calls; replica 2 gets 2 late calls; crash replica 3; revive replica 3; {ANSWER}; \
+             expect 0 void steps"
+        )
+    };
+    sweep_and(3, script, |world| {
+        assert!(count(world, "command rejected late") >= 15 && count(world, "step undone") > 0);
+        assert_eq!(count(world, "step failed"), 0);
+    });
+}
+
+#[test]
+fn a_failure_before_the_first_write_needs_no_undo() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas; {OPENING}; replicas must go on; replica 1 gets 3 harmless calls; {ANSWER}; \
+             expect 3 void steps"
+        )
+    };
+    sweep_and(2, script, |world| {
+        assert_eq!(count(world, "step undone") + count(world, "snapshot reloaded"), 0)
+    });
+}
+
+#[test]
+fn a_replica_that_was_cut_off_with_a_void_command_releases_no_log() {
+    let script = |_| {
+        format!(
+            "suspicion after 400ms; acceptors keep 1024 KiB; checkpoints every 32 instances; 3 durable acceptors; \
+             1 proposer; commands may fail until a release applies them; state machines have no digest; 2 replicas; \
+             {OPENING}; replica 1 gets 1 bad call; {ANSWER}; \
+             replica 2 has the fix; restart replica 2; pass 3s; replica 1 is cut off; \
+             the next 1 plain values and ticks fail; client 11 submits 70 values at 500/s; pass 300ms; \
+             replica 2 is cut off; replica 2 saves; client 12 submits 100 values of 1000 bytes at 500/s; pass 1s; \
+             heal; replica 2 is cut off; pass 9s; expect 2 void steps; \
+             crash replica 1; client 11 submits 500 values of 10000 bytes; pass 3s; \
+             heal; replica 2 hears nothing; pass 1s; restart proposer 1; pass 1s; heal; pass 3s; \
+             revive replica 1; pass 5s; expect node 1 ready"
+        )
+    };
+    sweep_and(1, script, |_| {});
 }
 
 /// Measures how often a kill stops a service. Each kill hits one node, which returns after a second.

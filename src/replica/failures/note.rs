@@ -117,9 +117,16 @@ mod tests {
     fn only_its_own_service_reads_a_note_and_only_a_whole_one() {
         let (own, other) = ("shop".parse().unwrap(), ServiceName::NONE);
         let left = Note::Left(Position::new(8, 9, 10));
-        for note in
-            [Note::Failed(STEP), Note::Rejected(STEP), left, Note::Passed(STEP), VOID_NOTE, Note::Compare]
-        {
+        let unanswered = Note::Unanswered(UnansweredCalls { session: 2, from: 3 });
+        for note in [
+            Note::Failed(STEP),
+            Note::Rejected(STEP),
+            left,
+            unanswered,
+            Note::Passed(STEP),
+            VOID_NOTE,
+            Note::Compare,
+        ] {
             let text = note.write(own);
             assert_eq!((Note::parse(own, &text), Note::parse(other, &text)), (Some(note), None));
             assert!((0..text.len() - b"why".len()).all(|cut| Note::parse(own, &text[..cut]).is_none()));

@@ -432,3 +432,35 @@ fn the_stamps_of_a_late_service_start_no_timer_of_another() {
     first.call(100, b"");
     assert!(!first.needs().has_unstarted_timers);
 }
+
+#[test]
+fn rejections_are_undone_from_the_first_shape_or_the_next_upgrade_at_level_7_on() {
+    let send_at = |level, service: &mut Service<Alarm>, envelope: Envelope<'_>| {
+        let position = Position { digest: u64::from(level == 7), ..ORIGIN.position };
+        service
+            .apply(&ValueOrigin { position, ..ORIGIN }, &envelope.seal(2, 3), &mut Vec::new())
+            .unwrap()
+            .unwrap();
+        let mut restored = typed(1..=3);
+        restored.restore(&service.bookkeeping(), &mut &[][..]).unwrap();
+        assert_eq!(restored.switches.undoes_rejections, service.switches.undoes_rejections);
+        assert_eq!(service.switches.has_level_7, level == 7);
+        service.switches.undoes_rejections
+    };
+    let upgrade = |service: &Service<Alarm>, version| {
+        let change = Some(Change::Upgrade { service: service.identity.name, version });
+        Envelope {
+            tick: Some(0),
+            context: Some(Context { change, ..Context::default() }),
+            ..Envelope::default()
+        }
+    };
+    let (mut new, mut old) = (typed(1..=3), typed(1..=3));
+    let (declaration, [second, third]) = (new.declaration(), [2, 3].map(|version| upgrade(&old, version)));
+    assert!(send_at(7, &mut new, declaration));
+    assert!(!send_at(6, &mut old, declaration) && !send_at(6, &mut old, second));
+    let (service, replaces) = (old.identity.name, old.contract().unwrap().recorded_hash());
+    let note = Some(ShapeNote::Declares(Declaration { service, version: 2, replaces }));
+    assert!(!send_at(7, &mut old, Envelope { note, ..declaration }), "another shape is no new version");
+    assert!(send_at(7, &mut old, third));
+}
