@@ -149,3 +149,7 @@ impl<T> FairMutex<T> {
         Some(self.lock())
     }
 }
+
+pub fn hand_over<T>(guard: FairGuard<'_, T>) {
+    drop(guard);
+}

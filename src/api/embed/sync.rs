@@ -28,6 +28,11 @@ fn stack_size() -> usize {
     limit.max(asked).unwrap_or(0).max(8 << 20)
 }
 
+/// Unlocks, and passes the lock straight to a thread that waits.
+pub fn hand_over<T>(guard: FairGuard<'_, T>) {
+    FairGuard::unlock_fair(guard);
+}
+
 /// Locks data that no panic leaves half changed.
 pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
