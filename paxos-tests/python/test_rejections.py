@@ -126,7 +126,12 @@ def test_a_failure_before_the_first_write_restores_nothing(node, undos):
 def test_a_simulation_and_its_other_processes_undo_a_rejection(monkeypatch):
     monkeypatch.setattr(paxos._typed.kit._replay, "HASH_SEEDS", (1, 2))
     invariants = [lambda bank: sum(bank.balances.values()) == 1000, lambda bank: books(bank)[1] is None]
-    simulate(Bank, lambda random: Bank.pay.encode(random.choice(["bob", "eve"])), invariants=invariants, seeds=range(1, 2))
+    simulate(
+        Bank,
+        lambda random: Bank.pay.encode(random.choice(["bob", "eve"])),
+        invariants=invariants,
+        seeds=range(1, 2),
+    )
 
 
 def test_the_run_in_another_process_undoes_a_rejection():

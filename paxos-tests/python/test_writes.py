@@ -107,34 +107,39 @@ class App(paxos.Service):
         self.take(x)
 """
 READS = """
-y = self.table.get(x, 0) | y = len(self.items) + self.box.double | y = sorted(self.items, key=abs) | y = Label(x)
-y = size_of(self.items) | self.peek(x) | y = [one for one in self.items if one > x] | y = f"{self.box}" | pass
-y = []; y.append(x) | y = {}; y[x] = 1 | x += 0 | y = self.timers.remaining("t") | y = copy.deepcopy(self.rows)
-y = self.count; y -= x | y = max(self.table, key=lambda one: -one, default=0) | y = "{}".format(x)
+y = self.table.get(x, 0) | y = len(self.items) + self.box.double | y = sorted(self.items, key=abs)
+y = Label(x) | y = size_of(self.items) | self.peek(x) | y = [one for one in self.items if one > x]
+y = f"{self.box}" | pass | y = []; y.append(x) | y = {}; y[x] = 1 | x += 0 | y = self.timers.remaining("t")
+y = copy.deepcopy(self.rows) | y = self.count; y -= x | y = max(self.table, key=lambda one: -one, default=0)
+y = "{}".format(x)
 """
 WRITES = """
 self.count += 1 | self.items.append(x) | self.table[x + 2] = self.count + len(self.table) | self.seen.add(x)
-self.box.grow() | y = self.box.ticket | y = self.box.weight | y = self.tally[len(self.tally)] | push(self.items)
-y = self.items; y += [x] | y = self.items; y *= 2 | y = [self.items]; y[0] += [x] | y = [self.items]; y[0].append(x)
-y = self.items.append; y(x) | list(map(self.items.append, [x])) | sorted([x], key=self.items.append)
-setattr(self, "count", self.count + 1) | vars(self)["count"] += 1 | self.__dict__.update(count=self.count + 1)
-operator.iadd(self.items, [x]) | heapq.heappush(self.items, x) | list.append(self.items, x) | self.items.reverse()
-Wrapper(self.items) | Loud(self.items) | Spy(self.items).get() | self.spy.get() | self.hook(x) | SPIES[0].peek(x)
-self.emit("e", x) | self.timers.set(str(self.timers.count()), 9) | self.__hidden() | y = "{0.ticket}".format(self.box)
-y = [self.bump(one) for one in [x]] | (lambda: self.items.append(x))() | self.items[:0] = [x] | self.items.__iadd__([x])
-y, self.count = 0, self.count + 1 | y = self.box; y.size += 1 | y = self.rows.setdefault(9 + len(self.rows), [])
-y = []; y = self.items; y.append(x) | y = self.items or []; y += [x] | next(iter(lambda: self.bump(1), 0))
+self.box.grow() | y = self.box.ticket | y = self.box.weight | y = self.tally[len(self.tally)]
+push(self.items) | y = self.items; y += [x] | y = self.items; y *= 2 | y = [self.items]; y[0] += [x]
+y = [self.items]; y[0].append(x) | y = self.items.append; y(x) | list(map(self.items.append, [x]))
+sorted([x], key=self.items.append) | setattr(self, "count", self.count + 1) | vars(self)["count"] += 1
+self.__dict__.update(count=self.count + 1) | operator.iadd(self.items, [x]) | heapq.heappush(self.items, x)
+list.append(self.items, x) | self.items.reverse() | Wrapper(self.items) | Loud(self.items)
+Spy(self.items).get() | self.spy.get() | self.hook(x) | SPIES[0].peek(x) | self.emit("e", x)
+self.timers.set(str(self.timers.count()), 9) | self.__hidden() | y = "{0.ticket}".format(self.box)
+y = [self.bump(one) for one in [x]] | (lambda: self.items.append(x))() | self.items[:0] = [x]
+self.items.__iadd__([x]) | y, self.count = 0, self.count + 1 | y = self.box; y.size += 1
+y = self.rows.setdefault(9 + len(self.rows), []) | y = []; y = self.items; y.append(x)
+y = self.items or []; y += [x] | next(iter(lambda: self.bump(1), 0))
 y = collections.deque(map(self.bump, [x])) | y = [1]; y.sort(key=self.bump) | self.box.parts += [x]
 """
 RAISES = """
 raise paxos.Rejected("no") | raise Loud(self.items) | raise paxos.Rejected(self.bump(x)) | self.require(x)
-self.take(x) | self.spend(x) | self.audited(x) | self.guarded(x) | self.inner(x) | self.count += self.require(x)
-self.items.append(self.take(x)) | self.require(self.bump(x)) | self.take(0) + self.take(x) | self.table[x] += 1
-y = [self.take(one) for one in (0, x)] | self.items += self.feed(x) | self.items.extend(self.feed(x))
-y = self.table[x] | del self.table[x] | y = self.table.pop(x) | self.rows[x] += [1] | self.rows[x].append(1)
-self.items += (self.table[one] for one in (1, x)) | self.count = self.table[x] | del self.items[:1], self.table[x]
-self.count = self.rows[x][0] = self.count + 1 | self.table[self.bump(x)] | sorted([0, x], key=self.take)
-self.count, self.rows[self.require(x)] = self.count + 1, [] | self.take(x) if x < 0 else min([0, x], key=self.take)
+self.take(x) | self.spend(x) | self.audited(x) | self.guarded(x) | self.inner(x)
+self.count += self.require(x) | self.items.append(self.take(x)) | self.require(self.bump(x))
+self.take(0) + self.take(x) | self.table[x] += 1 | y = [self.take(one) for one in (0, x)]
+self.items += self.feed(x) | self.items.extend(self.feed(x)) | y = self.table[x] | del self.table[x]
+y = self.table.pop(x) | self.rows[x] += [1] | self.rows[x].append(1)
+self.items += (self.table[one] for one in (1, x)) | self.count = self.table[x]
+del self.items[:1], self.table[x] | self.count = self.rows[x][0] = self.count + 1 | self.table[self.bump(x)]
+sorted([0, x], key=self.take) | self.count, self.rows[self.require(x)] = self.count + 1, []
+self.take(x) if x < 0 else min([0, x], key=self.take)
 """
 BLOCKS = [
     ["if x % 2:"],
@@ -193,7 +198,10 @@ def judge(tmp_path, monkeypatch):
         return abort_command(adapter, error)
 
     def run(name, bodies):
-        fixture, counts = Fixture(load(tmp_path / f"{name}.py", with_commands(bodies)).App()), collections.Counter()
+        fixture, counts = (
+            Fixture(load(tmp_path / f"{name}.py", with_commands(bodies)).App()),
+            collections.Counter(),
+        )
         for number, body in enumerate(bodies):
             for x in 3, 2, 1, 0:
                 fixture.service.table.update({0: 0, 1: 1})
@@ -230,15 +238,20 @@ def test_the_analysis_finds_each_write_and_judges_each_way_to_raise(judge):
 
 
 def test_the_usual_ways_to_refuse_need_no_undo(judge):
-    bodies = [one.replace("; ", "\n") + '\nraise paxos.Rejected("no")' for one in READS if "peek" not in one]
+    bodies = [one.replace("; ", "\n") + '\nraise paxos.Rejected("no")' for one in READS]
     bodies += ["self.take(x)", "self.guarded(x)", "self.inner(x)", "self.items.append(self.take(x))"]
-    bodies += ["self.table[x] += 1", "del self.table[x]", "y = self.table.pop(x)", "self.count += self.require(x)"]
+    bodies += [
+        "self.table[x] += 1",
+        "del self.table[x]",
+        "y = self.table.pop(x)",
+        "self.count += self.require(x)",
+    ]
     bodies += [
         "if x < 2:\n    self.count += 1\n    return\nraise paxos.Rejected('no')",
         "for one in (0, x):\n    self.require(one)\nfor one in (0, x):\n    self.items.append(one)",
         "try:\n    y = self.table.pop(x)\nexcept KeyError:\n    raise paxos.Rejected('no') from None",
     ]
-    if sys.version_info >= (3, 10):
+    if sys.version_info >= (3, 10):  # noqa: UP036 - The package supports Python 3.9.
         bodies.append("match x:\n    case 0:\n        self.count += 1\n    case _:\n        self.require(x)")
     for number, body in enumerate(bodies):
         assert list(judge(f"clean_{number}", [body])) == ["spared"], body

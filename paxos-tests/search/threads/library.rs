@@ -32,14 +32,14 @@ pub mod embed {
         mod turn;
         mod worker;
 
-        use crate::stand_ins::{peers, saver};
+        use crate::stand_ins::{answer_file, peers, saver};
     }
 
     pub use client::Client;
     pub use error::{CallError, Error, Failure, FailureKind};
     pub use machine::binding::Binding;
     pub use machine::hosted::{AnyMachine, Hosted};
-    pub use machine::typed::{ComparisonJob, TypedMachine};
+    pub use machine::typed::{ComparisonJob, LateRejection, TypedMachine};
     pub use machine::{Snapshot, StateMachine};
     pub use value::{Ticket, Value};
 

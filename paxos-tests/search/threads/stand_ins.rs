@@ -64,6 +64,18 @@ pub mod transfer {
     pub type SharedSecrets = std::sync::Arc<()>;
 }
 
+pub mod answer_file {
+    use paxos_replica::calls::AnswerMark;
+
+    pub struct AnswerFile;
+
+    impl AnswerFile {
+        pub fn open(_: impl Sized) -> std::io::Result<Box<AnswerMark>> {
+            Ok(Box::default())
+        }
+    }
+}
+
 pub mod peers {
     use super::transfer::{Download, SharedSecrets};
     use crate::embed::Failure;

@@ -185,7 +185,7 @@ class HeldLock(Lease):
     """A `with` block releases it at its end, and raises LeaseLost if it was lost before."""
 
     token: int
-    """The fencing token, which needs 64 bits. What the lock protects should refuse a lower token than the last one."""
+    """The fencing token, of 64 bits. What the lock protects should refuse a lower token than the last one."""
 
     def release(self) -> None:
         """Raises LeaseLost if the lock was lost before. A second call does nothing."""

@@ -15,7 +15,9 @@ from .._adapter import ServiceAdapter
 from .._commands import LateRejection
 
 
-def apply_or_undo(adapter: ServiceAdapter, apply: Apply, command: Value, copy_timers: Callable[[], Any]) -> object:
+def apply_or_undo(
+    adapter: ServiceAdapter, apply: Apply, command: Value, copy_timers: Callable[[], Any]
+) -> object:
     """Copies the state before each command, which is affordable because the states of a test are small.
     `copy_timers` returns an object with the method restore()."""
     if not adapter.machine._keeper_.undoes_rejections:

@@ -14,7 +14,8 @@ from pathlib import Path
 
 def hash_code(service: type, names: Iterable[str]) -> int | None:
     """Covers the modules of the service, all that they import, and the variables of the environment among
-    `names`. An installed package counts with the files that the program imports. None: a source is missing."""
+    `names`. Of an installed package, only the files count that the program imports. None: a source is
+    missing."""
     own = [one.__module__ for one in service.__mro__]
     if not getattr(sys.modules.get(service.__module__), "__file__", None):
         return None
@@ -26,7 +27,11 @@ def hash_code(service: type, names: Iterable[str]) -> int | None:
             if not path or path.startswith(library) and not is_installed:
                 continue
             hashes.add(hashlib.sha256(source := Path(path).read_bytes()).digest())
-            if name.partition(".")[0] != "paxos" and path.endswith(".py") and (name in own or not is_installed):
+            if (
+                name.partition(".")[0] != "paxos"
+                and path.endswith(".py")
+                and (name in own or not is_installed)
+            ):
                 package = name if path.endswith("__init__.py") else name.rpartition(".")[0]
                 package = getattr(sys.modules.get(name), "__package__", None) or package
                 queue += sorted(set(_imports(source, package)) - set(queue))

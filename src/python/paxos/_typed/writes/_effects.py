@@ -28,7 +28,17 @@ _PLAIN_SYNTAX = {
     *("Assign", "AnnAssign", "Delete", "Expr", "Return", "Raise", "Assert", "Pass", "Break", "Continue"),
     *("If", "For", "While", "Try", "ExceptHandler", "Match", "match_case", "MatchValue", "MatchSingleton"),
     *("MatchSequence", "MatchMapping", "MatchStar", "MatchAs", "MatchOr", "Constant", "Slice", "keyword"),
-    *("Starred", "BinOp", "BoolOp", "UnaryOp", "Compare", "IfExp", "NamedExpr", "JoinedStr", "FormattedValue"),
+    *(
+        "Starred",
+        "BinOp",
+        "BoolOp",
+        "UnaryOp",
+        "Compare",
+        "IfExp",
+        "NamedExpr",
+        "JoinedStr",
+        "FormattedValue",
+    ),
     *("Lambda", "arguments", "arg", "List", "Tuple", "Set", "Dict", "ListComp", "SetComp", "DictComp"),
     *("GeneratorExp", "comprehension", "Yield", "YieldFrom"),
 }
@@ -136,7 +146,9 @@ class Effects:
             return bool(_FIELD_WITH_ATTRIBUTE.search(str(owner.value)))
         members = self._members.get(name, ())
         functions = [one for member in members for one in _functions(member)]
-        if any(isinstance(member, property) or callable(member) and not _functions(member) for member in members):
+        if any(
+            isinstance(member, property) or callable(member) and not _functions(member) for member in members
+        ):
             return True
         if name in _library.WRITERS:
             is_known = scope.is_fresh(owner)

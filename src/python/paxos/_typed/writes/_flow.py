@@ -8,7 +8,7 @@ import functools
 import linecache
 import types
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, cast
 
 _LOOKUP_ERRORS = {"KeyError", "IndexError", "LookupError"}
 _REMOVERS = {"pop", "popitem", "popleft", "remove"}
@@ -31,7 +31,7 @@ def _definitions(text: str) -> dict[types.CodeType, tuple[types.CodeType, ast.Fu
     for code in codes:
         codes += [one for one in code.co_consts if isinstance(one, types.CodeType)]
     functions = (one for one in ast.walk(module) if isinstance(one, ast.FunctionDef))
-    trees = {(one.name, min(each.lineno for each in (one, *one.decorator_list))): one for one in functions}
+    trees = {(one.name, (one.decorator_list or [one])[0].lineno): one for one in functions}
     return {one: (one, tree) for one in codes if (tree := trees.get((one.co_name, one.co_firstlineno)))}
 
 
@@ -85,9 +85,9 @@ def before_lookup_error(statement: ast.AST) -> list[ast.AST]:
     value = getattr(statement, "value", None)
     ends_with_value = isinstance(statement, (ast.Assign, ast.AnnAssign, ast.Expr, ast.Return))
     targets = getattr(statement, "targets", [getattr(statement, "target", ast.Name("_", ast.Store()))])
-    if ends_with_value and all(isinstance(one, ast.Name) for one in targets) and isinstance(value, ast.Call):
-        if isinstance(value.func, ast.Attribute) and value.func.attr in _REMOVERS:
-            return [value.func.value, *value.args, *value.keywords]
+    has_plain_target = ends_with_value and all(isinstance(one, ast.Name) for one in targets)
+    if has_plain_target and isinstance(value, ast.Call) and getattr(value.func, "attr", None) in _REMOVERS:
+        return [cast(ast.Attribute, value.func).value, *value.args, *value.keywords]
     return without_store(statement)
 
 

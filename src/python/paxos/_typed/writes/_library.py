@@ -72,7 +72,7 @@ _MODULES = {"abc", "builtins", "collections", "dataclasses", "enum", "pydantic",
 
 
 def has_module(name: str) -> bool:
-    """Whether the classes of this module do nothing behind the back of a subclass. Queues has no such pass."""
+    """Whether the classes of this module do nothing behind the back of a subclass. That of Queues may."""
     return name.partition(".")[0] in _MODULES or name == "paxos" or name.startswith("paxos._")
 
 

@@ -44,7 +44,9 @@ class Scope:
         """Returns the value of a variable from outside, or of an attribute of a module."""
         if isinstance(node, ast.Name) and node.id not in self._locals:
             return self._outer.get(node.id, UNKNOWN)
-        if isinstance(node, ast.Attribute) and isinstance(owner := self.resolve(node.value), types.ModuleType):
+        if isinstance(node, ast.Attribute) and isinstance(
+            owner := self.resolve(node.value), types.ModuleType
+        ):
             return vars(owner).get(node.attr, UNKNOWN)
         return UNKNOWN
 
@@ -54,8 +56,10 @@ class Scope:
     def _targets_of_new_value(self, node: ast.AST) -> list[ast.expr]:
         if not isinstance(node, (ast.Assign, ast.AnnAssign)):
             return []
-        is_made = isinstance(node.value, ast.Call) and _library.is_among(self.resolve(node.value.func), _MAKERS)
-        targets = node.targets if isinstance(node, ast.Assign) else [node.target]
+        is_made = isinstance(node.value, ast.Call) and _library.is_among(
+            self.resolve(node.value.func), _MAKERS
+        )
+        targets: list[ast.expr] = node.targets if isinstance(node, ast.Assign) else [node.target]
         return targets if is_made or isinstance(node.value, _NEW_VALUES) else []
 
 

@@ -62,7 +62,9 @@ class WriteFinder:
                 traceback = traceback.tb_next  # A command or a query calls another through these frames.
             deeper = traceback.tb_frame.f_code if traceback else None
             finding = self._judge(frame, line, deeper, isinstance(error, LookupError) and not has_deeper)
-            is_updated = any(type(frame.f_locals.get(one, [])) not in _library.SCALARS for one in finding.updated)
+            is_updated = any(
+                type(frame.f_locals.get(one, [])) not in _library.SCALARS for one in finding.updated
+            )
             if finding.write or is_updated:
                 return f"{frame.f_code.co_filename}:{finding.write or line}"
             if not finding.has_callee:
@@ -93,7 +95,11 @@ class WriteFinder:
         if key not in self._findings:
             self._findings[key] = _Finding(write=line or code.co_firstlineno)
             done: list[ast.AST] = []
-            if line and (tree := _flow.find_definition(code)) and (last := _flow.split_at(tree.body, line, done)):
+            if (
+                line
+                and (tree := _flow.find_definition(code))
+                and (last := _flow.split_at(tree.body, line, done))
+            ):
                 scope = Scope(tree, free, frame.f_globals)
                 unfinished = self._find_unfinished_calls(scope, last, deeper)
                 if unfinished:
@@ -104,16 +110,22 @@ class WriteFinder:
                 self._findings[key] = _summarize(scope, suspects, line)._replace(has_callee=bool(unfinished))
         return self._findings[key]
 
-    def _find_unfinished_calls(self, scope: Scope, last: ast.AST, deeper: types.CodeType | None) -> list[ast.Call]:
+    def _find_unfinished_calls(
+        self, scope: Scope, last: ast.AST, deeper: types.CodeType | None
+    ) -> list[ast.Call]:
         """Returns the call that has raised, if it is certain, and those that wait for its result."""
         if deeper is None or deeper.co_flags & inspect.CO_GENERATOR:
             return []
         nodes = list(ast.walk(last))
         repeated = {part for one in nodes if isinstance(one, _REPEATERS) for part in ast.walk(one)}
         calls = [one for one in nodes if isinstance(one, ast.Call)]
-        found = [one for one in calls if any(to.__code__ is deeper for to in self._effects.callees(scope, one))]
+        found = [
+            one for one in calls if any(to.__code__ is deeper for to in self._effects.callees(scope, one))
+        ]
         # A sorter calls its key many times, but through no call in the source.
-        has_keys = any(keyword.arg in ("key", None) and _is_sorter(one) for one in calls for keyword in one.keywords)
+        has_keys = any(
+            keyword.arg in ("key", None) and _is_sorter(one) for one in calls for keyword in one.keywords
+        )
         if len(found) != 1 or found[0] in repeated or has_keys:
             return []
         return [one for one in calls if found[0] in ast.walk(one)]
@@ -126,7 +138,11 @@ def _is_sorter(call: ast.Call) -> bool:
 def _summarize(scope: Scope, suspects: list[ast.AST], line: int) -> _Finding:
     updated, lines = [], []
     for node in suspects:
-        if isinstance(node, ast.AugAssign) and isinstance(node.target, ast.Name) and node.target.id in scope.bound_once:
+        if (
+            isinstance(node, ast.AugAssign)
+            and isinstance(node.target, ast.Name)
+            and node.target.id in scope.bound_once
+        ):
             updated.append(node.target.id)
         else:
             lines.append(getattr(node, "lineno", line))
