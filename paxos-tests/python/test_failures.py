@@ -153,6 +153,9 @@ def test_a_replay_skips_a_void_command_also_with_the_fix(node, monkeypatch):
         bank.pay("eve")
     bank.pay("bob")
     subprocess.run([sys.executable, "-m", "paxos", "-q", "backup", "paxos.conf", "backup"], check=True)
+    history = subprocess.check_output([sys.executable, "-m", "paxos", "history", "backup"], text=True)
+    _, failed, verdict, _ = history.splitlines()
+    assert verdict.endswith(f"(the command at {failed.split()[0]} has failed, and has no effect)")
     for is_fixed in False, True:
         monkeypatch.setattr(Bank, "IS_FIXED", is_fixed)
         assert paxos.replay("backup", Bank(), after=first).state.balances == {"ada": 98, "bob": 2}

@@ -43,6 +43,12 @@ impl<'a> Note<'a> {
         Note::parse(service, Envelope::text_of_tick(origin.session, origin.sequence, value)?)
     }
 
+    /// Reads the note of any service.
+    pub fn read_any(origin: &ValueOrigin, value: &'a [u8]) -> Option<Note<'a>> {
+        let text = Envelope::text_of_tick(origin.session, origin.sequence, value)?;
+        Note::parse(ServiceName::from_be_bytes(*text.strip_prefix(MAGIC)?.first_chunk()?), text)
+    }
+
     #[cold]
     fn parse(service: ServiceName, text: &'a [u8]) -> Option<Note<'a>> {
         let from = &mut text.strip_prefix(MAGIC)?.strip_prefix(&service.to_be_bytes())?;
