@@ -11,7 +11,7 @@ from pathlib import Path
 
 import paxos
 import pytest
-from machines import LONG
+from machines import LONG, configure
 from paxos._typed._adapter import ServiceAdapter
 from paxos.locks import Locks
 from paxos.queues import Queues
@@ -235,9 +235,10 @@ def test_a_fencing_token_follows_the_clock_from_level_7_on():
     assert [locks.acquire(name, "ada", 30) - 1_893_456_000_000_000 for name in ("gate", "hatch")] == [0, 1]
 
 
-def test_a_fencing_token_is_higher_after_a_restore(silent):
-    run = [sys.executable, "-m", "paxos", "-q"]
-    with paxos.Node(silent, 1, "node") as node:
+def test_a_fencing_token_is_higher_after_a_restore(port):
+    run, config = [sys.executable, "-m", "paxos", "-q"], configure(port, data="data")
+    Path("paxos.conf").write_text(str(config))
+    with paxos.Node(config, 1, "data") as node:
         locks = node.service(Locks())
         locks.acquire("door", "ada", 600)
         first = locks.replica.status().applied
@@ -245,7 +246,7 @@ def test_a_fencing_token_is_higher_after_a_restore(silent):
         subprocess.run([*run, "backup", "paxos.conf", "backup"], check=True)
         lost = max(locks.acquire(name, "ada", 600) for name in "abc")
     assert paxos.replay("backup", Locks(), after=first).state.last_token == kept
-    subprocess.run([*run, "restore", "backup", "paxos.conf", "--node", "1", "--data", "restored"], check=True)
-    with paxos.Node(silent, 1, "restored") as node:
+    subprocess.run([*run, "restore", "restored", "backup"], check=True)
+    with paxos.Node(config, 1, "restored") as node:
         locks = node.service(Locks())
         assert locks.held()["gate"].token == kept and locks.acquire("a", "bob", 600) > lost

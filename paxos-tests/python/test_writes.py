@@ -105,6 +105,9 @@ class App(paxos.Service):
     @paxos.command
     def inner(self, x: int):
         self.take(x)
+    @paxos.command
+    def refill(self):
+        self.table, self.items[:] = {0: 0, 1: 1}, [3, 1, 2]
 """
 READS = """
 y = self.table.get(x, 0) | y = len(self.items) + self.box.double | y = sorted(self.items, key=abs)
@@ -204,8 +207,7 @@ def judge(tmp_path, monkeypatch):
         )
         for number, body in enumerate(bodies):
             for x in 3, 2, 1, 0:
-                fixture.service.table.update({0: 0, 1: 1})
-                fixture.service.items[:] = [3, 1, 2]
+                fixture.service.refill()
                 seen.clear()
                 before, _ = fixture.read(look), fixture.take_events()
                 try:
@@ -268,8 +270,8 @@ def test_a_source_that_a_deploy_has_replaced_counts_as_a_write(tmp_path):
 
 
 def test_a_special_method_that_writes_makes_each_rejection_an_undo(tmp_path):
-    text = with_commands(["if self.box:\n    raise paxos.Rejected('no')"])
-    text = text.replace("    def grow", "    def __bool__(self): self.size += 1; return True\n    def grow")
+    text = with_commands(["if x in self.box:\n    raise paxos.Rejected('no')"])
+    text = text.replace("    def grow", "    def __contains__(self, x): self.size += 1; return True\n    def grow")
     Fixture(app := load(tmp_path / "special.py", text).App())
     with contextlib.suppress(paxos.Rejected):
         app.c0(0)
