@@ -53,6 +53,7 @@ fn every_backup_restores_and_every_recovery_brings_the_service_back() {
 fn failing_commands_lose_no_answer_and_leave_no_effect() {
     let coverage = explore(24, Scope { has_failures: true, ..Scope::default() }, "--failures");
     reaches(&coverage, &["step undone", "snapshot reloaded", "halted by an objection", "halted for a vote"]);
+    reaches(&coverage, &["step taken back", "command rejected late"]);
 }
 
 #[test]
