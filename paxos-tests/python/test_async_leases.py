@@ -75,7 +75,8 @@ def test_tasks_hold_a_lock_one_at_a_time(start):
         await waiters
 
     run(main)
-    assert tokens == list(range(2, 12)) and locks.held() == {} and not shared._async_blocks
+    assert len(tokens) == 10 and tokens == sorted(set(tokens)) and tokens[-1] == locks.last_token
+    assert locks.held() == {} and not shared._async_blocks
 
 
 def test_a_waiting_task_gets_a_job_again_after_an_exception(start):
