@@ -6,8 +6,8 @@ mod locks;
 use crate::cluster::{Cluster, PATIENCE, until};
 use locks::{Command, Locks};
 use paxos::{
-    Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Rejection, Service, Snapshot,
-    StateMachine, Value, request_id,
+    Agreement, CallError, Codec, Config, Context, Error, FailureKind, Node, Service, Snapshot, StateMachine,
+    Value, request_id,
 };
 use serde::{Deserialize, Serialize};
 use std::io::{self, Read};
@@ -73,10 +73,10 @@ impl<const IS_NONBLOCKING: bool> Service for Kiosk<IS_NONBLOCKING> {
     type Reply = usize;
     const IS_NONBLOCKING: bool = IS_NONBLOCKING;
 
-    fn apply(&mut self, price: u64, _: &mut Context<Self>) -> Result<usize, Rejection> {
+    fn apply(&mut self, price: u64, _: &mut Context<Self>) -> usize {
         self.sales.push(price);
         assert!(price > 0, "nothing is free");
-        Ok(self.sales.len())
+        self.sales.len()
     }
 }
 
@@ -105,6 +105,41 @@ fn a_command_that_panics_fails_alone() {
         scope.spawn(fails_alone::<true>);
         fails_alone::<false>();
     });
+}
+
+/// It refuses the code 0 at once, and counts the other wrong ones.
+#[derive(Clone, Default, Serialize, Deserialize)]
+struct Safe {
+    tries: u64,
+}
+
+impl Service for Safe {
+    type Command = u64;
+    type Reply = u64;
+
+    fn check(&self, code: &u64, _: &Context<Self>) -> Result<(), paxos::Rejection> {
+        assert!(*code < 100, "the dial ends at 99");
+        if *code == 0 { Err("that is no code".into()) } else { Ok(()) }
+    }
+
+    fn apply(&mut self, code: u64, context: &mut Context<Self>) -> u64 {
+        self.tries += 1;
+        if code == 42 { self.tries } else { context.reject_keeping_changes("the code is wrong") }
+    }
+
+    fn on_restore(&mut self, _: Self) {
+        self.tries = u64::MAX;
+    }
+}
+
+#[test]
+fn check_changes_nothing_and_needs_no_undo_and_apply_keeps_a_change_only_by_saying_so() {
+    let (_cluster, [node]) = nodes();
+    let safe = node.service(Safe::default()).unwrap();
+    assert_eq!(safe.try_execute(&0, PATIENCE), Ok(Err("that is no code".into())));
+    assert_eq!(safe.try_execute(&7, PATIENCE), Ok(Err("the code is wrong".into())));
+    assert!(matches!(safe.execute(&100, PATIENCE), Err(CallError::Refused(Error::Failed(_)))));
+    assert_eq!(safe.execute(&42, PATIENCE), Ok(2));
 }
 
 #[test]
@@ -158,9 +193,9 @@ impl Service for Quotient {
     type Command = f64;
     type Reply = f64;
 
-    fn apply(&mut self, divisor: f64, _: &mut Context<Self>) -> Result<f64, Rejection> {
+    fn apply(&mut self, divisor: f64, _: &mut Context<Self>) -> f64 {
         self.value = 1.0 / divisor;
-        Ok(self.value)
+        self.value
     }
 }
 
@@ -173,9 +208,9 @@ impl Service for Till {
     type Command = Till;
     type Reply = u64;
 
-    fn apply(&mut self, payment: Till, _: &mut Context<Self>) -> Result<u64, Rejection> {
+    fn apply(&mut self, payment: Till, _: &mut Context<Self>) -> u64 {
         self.euros += payment.euros;
-        Ok(self.euros)
+        self.euros
     }
 }
 
@@ -220,9 +255,8 @@ impl Service for Calendar {
     type Command = u64;
     type Reply = ();
 
-    fn apply(&mut self, earlier: u64, _: &mut Context<Self>) -> Result<(), Rejection> {
+    fn apply(&mut self, earlier: u64, _: &mut Context<Self>) {
         self.start = UNIX_EPOCH - Duration::from_secs(earlier);
-        Ok(())
     }
 }
 
@@ -253,9 +287,9 @@ impl<const NUMBER: usize, const HIGHEST: u32> Service for Account<NUMBER, HIGHES
     const NAME: Option<&'static str> = Some(["first", "second"][NUMBER]);
     const VERSIONS: std::ops::RangeInclusive<u32> = 1..=HIGHEST;
 
-    fn apply(&mut self, amount: u64, context: &mut Context<Self>) -> Result<(u64, u32), Rejection> {
+    fn apply(&mut self, amount: u64, context: &mut Context<Self>) -> (u64, u32) {
         self.total += amount - self.fee;
-        Ok((self.total, context.version()))
+        (self.total, context.version())
     }
 
     fn on_upgrade(&mut self, _: u32, _: &mut Context<Self>) {
@@ -327,9 +361,9 @@ fn bytes_reach_the_log_in_binary_and_a_retry_may_be_json() {
         type Reply = usize;
         const CODEC: Codec = Codec::MessagePack;
 
-        fn apply(&mut self, bytes: Vec<u8>, _: &mut Context<Self>) -> Result<usize, Rejection> {
+        fn apply(&mut self, bytes: Vec<u8>, _: &mut Context<Self>) -> usize {
             self.0 += bytes.len();
-            Ok(self.0)
+            self.0
         }
     }
 

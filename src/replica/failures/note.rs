@@ -1,7 +1,8 @@
-//! What replicas write into the log about a callback that has failed.
+//! What replicas write into the log about a callback that has failed, and to ask for a comparison.
 //!
 //! A note is a tick with a text. Release 0.9 and other services ignore the text, so it needs no protocol level.
 
+use crate::calls::UnansweredCalls;
 use crate::envelope::{Envelope, put_numbers, take_number};
 use crate::protocol::safety::value_list::{Position, ValueOrigin};
 use crate::service::{Step, ValueId};
@@ -14,6 +15,8 @@ const REJECTED: u64 = 1;
 const LEFT: u64 = 2;
 const PASSED: u64 = 3;
 const VOID: u64 = 4;
+const COMPARE: u64 = 5;
+const UNANSWERED: u64 = 6;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Note<'a> {
@@ -23,10 +26,14 @@ pub enum Note<'a> {
     Rejected(Step),
     /// A vote on all later values: this run of the sender ends with the value at this position.
     Left(Position),
+    /// A vote for an earlier run of the sender, which was killed.
+    Unanswered(UnansweredCalls),
     /// A verdict: the sender has applied the step.
     Passed(Step),
     /// A verdict: the step has no effect, and its caller gets this reply.
     Void { step: Step, first_vote: ValueId, reply: &'a [u8] },
+    /// The sender has started, and asks all replicas for a digest of the state after this note.
+    Compare,
 }
 
 impl<'a> Note<'a> {
@@ -34,6 +41,12 @@ impl<'a> Note<'a> {
     #[inline]
     pub fn read(service: ServiceName, origin: &ValueOrigin, value: &'a [u8]) -> Option<Note<'a>> {
         Note::parse(service, Envelope::text_of_tick(origin.session, origin.sequence, value)?)
+    }
+
+    /// Reads the note of any service.
+    pub fn read_any(origin: &ValueOrigin, value: &'a [u8]) -> Option<Note<'a>> {
+        let text = Envelope::text_of_tick(origin.session, origin.sequence, value)?;
+        Note::parse(ServiceName::from_be_bytes(*text.strip_prefix(MAGIC)?.first_chunk()?), text)
     }
 
     #[cold]
@@ -49,6 +62,10 @@ impl<'a> Note<'a> {
             )),
             PASSED => Note::Passed(take_step(from)?),
             VOID => Note::Void { step: take_step(from)?, first_vote: take_id(from)?, reply: from },
+            UNANSWERED => {
+                Note::Unanswered(UnansweredCalls { session: take_number(from)?, from: take_number(from)? })
+            }
+            COMPARE => Note::Compare,
             _ => return None,
         })
     }
@@ -62,6 +79,8 @@ impl<'a> Note<'a> {
             Note::Left(Position { log_id, instance, index, .. }) => {
                 put_numbers(&mut text, [LEFT, log_id.into(), instance, index.into()]);
             }
+            Note::Unanswered(calls) => put_numbers(&mut text, [UNANSWERED, calls.session, calls.from]),
+            Note::Compare => put_numbers(&mut text, [COMPARE]),
             Note::Passed(step) => put_step(&mut text, PASSED, step),
             Note::Void { step, first_vote, reply } => {
                 put_step(&mut text, VOID, step);
@@ -104,7 +123,16 @@ mod tests {
     fn only_its_own_service_reads_a_note_and_only_a_whole_one() {
         let (own, other) = ("shop".parse().unwrap(), ServiceName::NONE);
         let left = Note::Left(Position::new(8, 9, 10));
-        for note in [Note::Failed(STEP), Note::Rejected(STEP), left, Note::Passed(STEP), VOID_NOTE] {
+        let unanswered = Note::Unanswered(UnansweredCalls { session: 2, from: 3 });
+        for note in [
+            Note::Failed(STEP),
+            Note::Rejected(STEP),
+            left,
+            unanswered,
+            Note::Passed(STEP),
+            VOID_NOTE,
+            Note::Compare,
+        ] {
             let text = note.write(own);
             assert_eq!((Note::parse(own, &text), Note::parse(other, &text)), (Some(note), None));
             assert!((0..text.len() - b"why".len()).all(|cut| Note::parse(own, &text[..cut]).is_none()));
