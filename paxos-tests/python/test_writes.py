@@ -271,7 +271,7 @@ def test_a_source_that_a_deploy_has_replaced_counts_as_a_write(tmp_path):
 
 def test_a_special_method_that_writes_makes_each_rejection_an_undo(tmp_path):
     text = with_commands(["if x in self.box:\n    raise paxos.Rejected('no')"])
-    text = text.replace("    def grow", "    def __contains__(self, x): self.size += 1; return True\n    def grow")
+    text = text.replace("    def grow", "    def __contains__(self, x): return not self.grow()\n    def grow")
     Fixture(app := load(tmp_path / "special.py", text).App())
     with contextlib.suppress(paxos.Rejected):
         app.c0(0)
