@@ -31,7 +31,9 @@ def _definitions(text: str) -> dict[types.CodeType, tuple[types.CodeType, ast.Fu
     for code in codes:
         codes += [one for one in code.co_consts if isinstance(one, types.CodeType)]
     functions = (one for one in ast.walk(module) if isinstance(one, ast.FunctionDef))
-    trees = {(one.name, (one.decorator_list or [one])[0].lineno): one for one in functions}
+    trees = {
+        (one.name, min([one.lineno, *(at.lineno for at in one.decorator_list)])): one for one in functions
+    }
     return {one: (one, tree) for one in codes if (tree := trees.get((one.co_name, one.co_firstlineno)))}
 
 
