@@ -23,12 +23,9 @@ impl Service for Locks {
     const HAS_TIMERS: bool = true;
 
     fn check(&self, command: &Command, _: &Context<Self>) -> Result<(), Rejection> {
-        if let Command::Acquire { name, owner, .. } = command
-            && let Some(holder) = self.owners.get(name).filter(|holder| *holder != owner)
-        {
-            return Err(format!("{holder} holds {name}").into());
-        }
-        Ok(())
+        let Command::Acquire { name, owner, .. } = command else { return Ok(()) };
+        let rival = self.owners.get(name).filter(|holder| *holder != owner);
+        rival.map_or(Ok(()), |holder| Err(format!("{holder} holds {name}").into()))
     }
 
     fn apply(&mut self, command: Command, context: &mut Context<Self>) -> u64 {
@@ -38,12 +35,11 @@ impl Service for Locks {
                 self.owners.insert(name, owner);
                 self.token += 1;
             }
-            Command::Release { name, owner } => {
-                if self.owners.get(&name) == Some(&owner) {
-                    self.owners.remove(&name);
-                    context.cancel_timer(&name);
-                }
+            Command::Release { name, owner } if self.owners.get(&name) == Some(&owner) => {
+                self.owners.remove(&name);
+                context.cancel_timer(&name);
             }
+            Command::Release { .. } => {}
         }
         self.token
     }

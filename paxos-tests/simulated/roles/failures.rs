@@ -171,12 +171,13 @@ fn a_late_rejection_is_undone_without_a_vote_also_after_a_restart() {
     let script = |_| {
         format!(
             "{NODES}; 3 replicas with timers; {OPENING}; replicas must go on; replica 1 gets 3 late calls; \
-             replicas get 9 calls; replica 2 gets 2 late calls; crash replica 3; revive replica 3; {ANSWER}; \
-             expect 0 void steps"
+             replicas get 9 calls; {ANSWER}; replica 2 gets 2 late calls; {ANSWER}; crash replica 3; \
+             revive replica 3; {ANSWER}; pass 1s; expect 0 void steps"
         )
     };
     sweep_and(3, script, |world| {
-        assert!(count(world, "command rejected late") >= 15 && count(world, "step undone") > 0);
+        // Each replica lacks a copy at its first rejection, and has one from then on.
+        assert!(count(world, "snapshot reloaded") > 0 && count(world, "step undone") >= 3);
         assert_eq!(count(world, "step failed"), 0);
     });
 }
@@ -185,8 +186,8 @@ fn a_late_rejection_is_undone_without_a_vote_also_after_a_restart() {
 fn a_failure_before_the_first_write_needs_no_undo() {
     let script = |_| {
         format!(
-            "{NODES}; 3 replicas; {OPENING}; replicas must go on; replica 1 gets 3 harmless calls; {ANSWER}; \
-             expect 3 void steps"
+            "{NODES}; 3 replicas; {OPENING}; replicas must go on; replica 1 gets 1 harmless call; {ANSWER}; \
+             replica 2 gets 1 harmless call; {ANSWER}; pass 1s; expect 2 void steps"
         )
     };
     sweep_and(2, script, |world| {
