@@ -24,6 +24,10 @@ milliseconds_since() { echo $(((${EPOCHREALTIME/./} - $1) / 1000)); }
 
 for id in 1 2 3; do launch "node$id" "$paxos" node "$id" paxos.conf; done
 submit 1 10
+# Node 1 may start last, and then gets the lead only later.
+await grep -q 'leading in ballot' logs/node1.log
+elections() { cat logs/node*.log | grep -c 'leading in ballot'; }
+before=$(elections)
 mkdir outputs
 begun=${EPOCHREALTIME/./}
 # Linux shares the processors among sessions. With a session for each learner, a node would get a thousandth.
@@ -64,5 +68,5 @@ if command -v tmux >/dev/null; then
 else
     note "tmux is missing: nothing looks at paxos top"
 fi
-(($(cat logs/node*.log | grep -c 'leading in ballot') == 1)) || problem "the crowd has caused an election"
+(($(elections) == before)) || problem "the crowd has caused an election"
 exit "$failed"

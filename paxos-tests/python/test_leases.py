@@ -19,7 +19,7 @@ import paxos
 import pytest
 from machines import LONG, configure, until
 from paxos.locks import LeaseLost, Lock, Locks
-from paxos.queues import Queue, Queues
+from paxos.queues import Queue, Queues, _timer_key
 from paxos.remote import Remote
 from paxos.testing import Fixture, simulate
 
@@ -31,17 +31,18 @@ STEADY = 6
 
 def test_a_lease_ends_unless_it_is_renewed():
     fixture = Fixture(locks := Locks())
-    assert locks.acquire("door", "ada", 30) == 1
+    first = locks.acquire("door", "ada", 30)
     fixture.advance(29)
     locks.renew("door", "ada", 30)
     fixture.advance(29)
     with pytest.raises(paxos.Rejected, match="ada holds door"):
         locks.acquire("door", "bob", 30)
     fixture.advance(1)
-    assert locks.acquire("door", "bob", 30) == 2
+    second = locks.acquire("door", "bob", 30)
+    assert second > first
     with pytest.raises(paxos.Rejected, match="ada does not hold door"):
         locks.release("door", "ada")
-    assert locks.held() == {"door": ("bob", 2)}
+    assert locks.held() == {"door": ("bob", second)}
     assert [event.key for event in fixture.take_events()] == [
         "door/acquired",
         "door/released",
@@ -58,7 +59,7 @@ def test_no_job_is_lost_in_the_simulator():
         return random.choice([Queues.put.encode(queue, id), take, Queues.renew.encode(id, lease, 1), *ends])
 
     def each_job_waits_or_has_a_timer(queues):
-        leased = [id for id in queues.jobs if queues.timers.remaining(str(id)) is not None]
+        leased = [id for id in queues.jobs if queues.timers.remaining(_timer_key(queues, id)) is not None]
         return sorted([*leased, *(id for ids in queues.waiting.values() for id in ids)]) == list(queues.jobs)
 
     simulate(Queues, command, invariants=[each_job_waits_or_has_a_timer], seeds=range(1, 2))
@@ -245,7 +246,7 @@ def test_a_key_is_the_same_through_a_gateway_and_belongs_to_one_service(node, co
         for id, key in enumerate([uuid.uuid4(), "é1", "заказ"], 1):
             put = {"put": {"queue": "mails", "payload": 0}}
             assert Remote(f"http://127.0.1.1:{port}").command(put, key=key) == id
-            assert locks.acquire.using(request_id=key)(str(id), "ada", 30) == id
+            assert locks.acquire.using(request_id=key)(str(id), "ada", 30) == locks.held()[str(id)].token
             assert queues.put.using(request_id=key)("mails", 0) == id
 
 

@@ -105,7 +105,7 @@
 //! the next value repairs all states                          expect one state answers within 9s   (and no other from then on)
 //! commands may fail until a release rejects them             (or applies them; before the replicas, which are typed)
 //! replica 1 gets 2 bad calls    replicas get 9 mixed calls   (or delicate ones, which fail only with a typo)
-//! replica 1 gets 2 late calls   replicas get 1 harmless call (they reject after a write, or fail before one)
+//! replica 1 gets 2 late calls   replicas get 1 harmless call  (they reject after a write, or fail before one)
 //! replica 2 has a typo          replicas have the fix        (or no fix; from their next start on)
 //! the next 3 plain values and ticks fail                     expect 2 void steps
 //! replicas must go on           replicas may stop            (otherwise one that stops restarts with the fix)

@@ -93,7 +93,7 @@ record! {
     /// In the comparison of a typed service: which code the replica runs. Replicas with the same code fail alike.
     pub struct RunningCode: 16 bytes {
         /// The session of the replica's client.
-        pub session: U64,
+        pub session: U64 as Hex,
         /// A hash of the code.
         pub hash: U64 as Hex,
     }

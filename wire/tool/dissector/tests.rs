@@ -63,6 +63,7 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
     match name {
         "magic" | "bytes" | "padding" | "conf" | "beyond" | "askers" | "reserved" | "host" | "problem"
         | "list" | "reason" | "service" => raw(),
+        "tag" if bytes.len() == 1 => value.into(),
         "role" | "status" => number(bytes).to_string(),
         "flags" | "heard" | "blank" | "state" | "terms" | "successors" => {
             format!("0x{:0width$x}", number(bytes), width = bytes.len() * 2)
@@ -71,7 +72,7 @@ fn shown(name: &str, value: &str, bytes: &[u8]) -> String {
         "tag" | "cluster" | "log" | "incarnation" | "session" | "life" | "answered" | "joiner" | "former"
         | "remembers" | "remembered" | "holds" | "acceptor_ids" | "digest" | "digest_8" | "digest_14"
         | "digest_20" | "successor" | "nonce" | "fingerprint" | "checksum" | "shape" | "scheme" | "asker"
-        | "supersedes" | "start" => {
+        | "supersedes" | "start" | "hash" => {
             format!("0x{value}")
         }
         _ => value.into(),
@@ -96,6 +97,7 @@ fn every_field_of_every_kind_is_shown_as_it_is() {
                 {
                     format!("{group}.")
                 }
+                "extension" | "tag" => "extension.".into(),
                 _ => String::new(),
             };
             for piece in part.pieces {

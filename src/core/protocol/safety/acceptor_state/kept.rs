@@ -8,8 +8,9 @@ use crate::protocol::safety::ranges::first_ranges;
 use crate::protocol::{Nanos, Outbox, To};
 use wire::{Checkpoint, OnlyCopy, ProcessStatus, RANGES_MAX, Range, Retention, Role};
 
-/// How often the same instance is refused before an acceptor gives it up.
-const REFUSALS: u8 = 4;
+/// How often the same instance is refused before an acceptor gives it up. At a further request the leader would send
+/// what it holds itself, although no majority keeps that.
+const REFUSALS: u8 = 3;
 
 impl AcceptorState {
     pub(super) fn complete_more(&mut self) {
