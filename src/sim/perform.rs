@@ -148,7 +148,10 @@ impl World {
             Sentence::Rehearse(who, bits) => self.rehearse(*who, *bits)?,
             Sentence::Format(format) => self.conditions.view.format = *format,
             Sentence::From(from) => self.conditions.view.from = *from,
-            Sentence::Recover(some) => self.recover(&self.with_siblings(some)),
+            Sentence::Recover(some) => {
+                self.recover(&self.with_siblings(some));
+                self.end_failed_writers()?;
+            }
             Sentence::Levels(levels) => {
                 (self.conditions.levels, self.conditions.mixes_releases) = (levels.clone(), false)
             }
