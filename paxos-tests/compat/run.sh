@@ -50,7 +50,8 @@ export PAXOS_RELEASES PYTHONDONTWRITEBYTECODE=1 PYTHONPATH=$suite/lib
 if [[ $1 == record ]]; then build_releases "${2:?usage: run.sh record VERSION}"; fi
 if [[ " $*" == *" long_data"* ]]; then build_releases "${ONLY_RELEASE-}"; fi
 if [[ " $*" == *" long_refusal"* ]]; then build_releases 0.6.0; fi
-if [[ " $*" == *" long_rolling"* ]]; then build_releases "$previous"; fi
+if [[ " $* " == *" long_rolling"[.\ ]* ]]; then build_releases "$previous"; fi
+if [[ " $*" == *" long_rolling_shop"* ]]; then build_releases 0.9.0; fi
 
 # Stored data names its ports, so these tests cannot draw any. Without a namespace they take turns,
 # and refuse to run beside a program that has one of the ports.
