@@ -200,9 +200,11 @@ impl<S: ArchiveSource> Archive<S> {
         if stop.instance < base.outline.needed_until() || last.is_some_and(|last| point.excludes(last)) {
             return Err(Miss::Earlier);
         }
+        // A value before the first instance of the backup has no digest, so only its offset can be compared.
         let is_at = |moment: Option<Moment>, position: Position| {
             moment.is_some_and(|Moment { position: found, .. }| {
-                found.offset() == position.offset() && [0, found.digest].contains(&position.digest)
+                let digests = [found.digest, position.digest];
+                found.offset() == position.offset() && (digests.contains(&0) || digests[0] == digests[1])
             })
         };
         let nearest = Vec::from_iter(last.into_iter().chain(next));
