@@ -8,7 +8,7 @@ mod budget;
 
 use super::saving::Persistence;
 use super::store::StoredState;
-use super::{Action, Replica};
+use super::{Action, Replica, Right};
 use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
@@ -160,11 +160,8 @@ impl Replica {
         self.saves.persistence == Persistence::Snapshots
             && !has_database
             && !self.comparison.lacks_digests
-            && matches!(self.agreement(), Agreement::Agreed | Agreement::Unchecked)
-            && !self.yields()
-            && !self.needs.awaits_begin
             && !self.saves.is_failing()
             && self.first_comparison.has_caught_up()
-            && self.settled().is_some_and(|last| Some(last) != self.saves.durable)
+            && self.last_for(Right::SaveEarly).is_some_and(|last| Some(last) != self.saves.durable)
     }
 }

@@ -12,7 +12,7 @@
 //! and a service whose states are lost is never taken for a new one.
 
 use super::rollout::{LISTENING_TIME, ShapeNeed};
-use super::{Action, Replica};
+use super::{Action, Hold, Replica, Right};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
 use crate::protocol::safety::succession::LogPhase;
@@ -70,16 +70,16 @@ impl Replica {
     pub(super) fn begin_need(&self, learner: &Learner) -> Option<ShapeNeed> {
         let (needs, name) = (&self.needs, self.needs.identity.name);
         let is_new = needs.contract.is_some() && name.is_named() && needs.active_shape().is_none();
-        if !is_new || !self.has_live_level() {
+        if !is_new || self.has(Hold::OldLevel) {
             return None;
         }
         // Step 1 relies on a record before the first tick, also of a replica that has replayed the
         // order.
         let is_recorded = learner.sessions().saved.of(name).next().is_some();
         match needs.awaits_begin {
-            true if is_recorded && self.has_safe_state() => Some(ShapeNeed::Begin),
+            true if is_recorded && self.may(Right::Vouch) => Some(ShapeNeed::Begin),
             true => Some(ShapeNeed::Undecided),
-            false => (!is_recorded && !self.has_safe_state()).then_some(ShapeNeed::Undecided),
+            false => (!is_recorded && !self.may(Right::Vouch)).then_some(ShapeNeed::Undecided),
         }
     }
 }

@@ -4,10 +4,10 @@
 //! have the new one. That is a courtesy: a replica that was not heard stops at the switch, and never diverges.
 //! A typed service changes its recorded shape within a version by the same rule.
 
-use super::Replica;
 use super::envelope::Declaration;
 use super::new_fields::FieldVerdict;
 use super::service::{ActiveShape, Identity, Needs, ShapeId};
+use super::{Hold, Replica};
 use crate::limits::{MS, REPLICAS};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
@@ -159,7 +159,7 @@ impl Replica {
             false => peer.types() != contract.own_id.types(),
         };
         let is_certain = match &contract.active {
-            _ if !self.has_live_level() || version < identity.lowest => return ShapeNeed::Settled,
+            _ if self.has(Hold::OldLevel) || version < identity.lowest => return ShapeNeed::Settled,
             None => true,
             Some(active) if !is_own || active.hash == contract.own_hash => return ShapeNeed::Settled,
             Some(active) if active.shape.is_empty() => true,

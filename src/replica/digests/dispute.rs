@@ -23,10 +23,10 @@ impl Digests {
         self.listens_until.take_if(|until| now >= *until);
     }
 
-    /// Whether the replica yields, or does not know yet whether it must.
+    /// Whether the replica does not know yet whether it must yield.
     #[inline]
-    pub(crate) fn holds_answers(&self) -> bool {
-        self.yields | self.listens_until.is_some()
+    pub(crate) fn is_listening(&self) -> bool {
+        self.listens_until.is_some()
     }
 
     /// The newest digest decides that a majority shares, or that can be compared with the oldest replica's.
@@ -129,7 +129,7 @@ mod tests {
         assert_eq!((digests.agreement, digests.yields), (Agreement::Unchecked, false));
         for (now, holds_answers) in [(back + LISTENING_TIME - 1, true), (back + LISTENING_TIME, false)] {
             digests.watch_connection(now, true);
-            assert_eq!(digests.holds_answers(), holds_answers);
+            assert_eq!(digests.is_listening(), holds_answers);
         }
     }
 }
