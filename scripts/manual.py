@@ -1,7 +1,7 @@
 """manual.py DIR [FOLDER]: copies the README into DIR, and the manual into DIR or DIR/FOLDER.
 
-The packages use this copy. Its links follow the files, and a link to a file that the copy lacks
-becomes that file's path in the source.
+The packages and the site use this copy. Its links follow the files, and a link to a file that the
+copy lacks becomes that file's path in the source.
 """
 
 import os
@@ -42,16 +42,20 @@ def relinked(page: Path, files: dict[Path, Path]) -> str:
     return LINK.sub(relink, page.read_text(encoding="utf-8"))
 
 
+def copy(files: dict[Path, Path]) -> None:
+    """Writes each file to its place."""
+    for file, place in files.items():
+        place.parent.mkdir(parents=True, exist_ok=True)
+        if file.suffix == ".md":
+            place.write_text(relinked(file, files), encoding="utf-8")
+        else:
+            shutil.copyfile(file, place)
+
+
 def main() -> None:
     if len(sys.argv) not in (2, 3):
         sys.exit(__doc__)
-    files = places(Path(sys.argv[1]), Path(*sys.argv[1:]))
-    for file, copy in files.items():
-        copy.parent.mkdir(parents=True, exist_ok=True)
-        if file.suffix == ".md":
-            copy.write_text(relinked(file, files), encoding="utf-8")
-        else:
-            shutil.copyfile(file, copy)
+    copy(places(Path(sys.argv[1]), Path(*sys.argv[1:])))
 
 
 if __name__ == "__main__":

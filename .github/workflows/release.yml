@@ -1,4 +1,4 @@
-# For a tag: programs, wheels and the chart in a draft release, and the image in the repository's registry.
+# For a tag: programs, wheels, the chart and the site in a draft release, and the image in the repository's registry.
 name: release
 
 on:
@@ -66,8 +66,28 @@ jobs:
           path: dist
           if-no-files-found: error
 
+  site:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - name: Build the site, and try it in a browser
+        run: |
+          site=paxos-$GITHUB_REF_NAME-site
+          scripts/site.sh "$site"
+          paxos-tests/release/run_site.sh "$site"
+          mkdir dist
+          tar -czf "dist/$site.tar.gz" "$site"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: site
+          path: dist
+          if-no-files-found: error
+
   image:
-    needs: [build, packages]
+    needs: [build, packages, site]
     strategy:
       matrix:
         include:
