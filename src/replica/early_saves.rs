@@ -141,15 +141,14 @@ impl Replica {
             return false;
         }
         // A faulty canary that saved its state would spoil its own rollback.
-        let (is_alone, is_agreed) =
-            (!self.first_comparison.hears_peers(now), self.agreement() == Agreement::Agreed);
+        let (is_alone, is_agreed) = (!self.hears_peers(), self.agreement() == Agreement::Agreed);
         if core::mem::take(&mut self.early.is_requested) {
             return is_alone || is_agreed;
         }
         // A state that keeps changing is always a little ahead of its latest comparison.
         let is_confirmed = is_agreed && is_new_comparison || self.is_state_confirmed();
         now - unsaved_since >= DELAY
-            && (is_confirmed || is_alone && self.has_listened(now))
+            && (is_confirmed || is_alone && self.peers.are_known())
             && self.early.budget.allows(now - self.early.changed_at >= DELAY)
     }
 

@@ -11,7 +11,8 @@
 //! The record precedes every such tick. So all replicas that pass step 1 meet the same first tick,
 //! and a service whose states are lost is never taken for a new one.
 
-use super::rollout::{LISTENING_TIME, ShapeNeed};
+use super::peers::LISTENING_TIME;
+use super::rollout::ShapeNeed;
 use super::{Action, Hold, Replica, Right};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;

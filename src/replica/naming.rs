@@ -51,8 +51,8 @@ impl Naming {
 
 impl Replica {
     /// What calls wait for while the name is open.
-    pub(super) fn name_need(&self, now: Nanos) -> Option<ShapeNeed> {
-        if self.naming == (Naming::Awaited { is_contested: false }) && self.rollout.knows_peers(now) {
+    pub(super) fn name_need(&self) -> Option<ShapeNeed> {
+        if self.naming == (Naming::Awaited { is_contested: false }) && self.peers.are_known() {
             return Some(ShapeNeed::Name {
                 service: self.needs.identity.name,
                 outcomes: self.needs.outcomes,

@@ -8,14 +8,14 @@
 //! each replica makes a *trial*: it upgrades a copy of its state, and they compare those copies.
 
 use super::digests::{field, position};
-use super::rollout::PEER_LIFE;
+use super::peers::Peers;
 use super::service::ShapeId;
 use super::{Action, Replica};
-use crate::limits::{MS, REPLICAS};
+use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::ReplicaComparison;
 use crate::protocol::safety::value_list::Position;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -35,8 +35,6 @@ const LANES: usize = 8;
 pub(super) struct NewFields {
     /// The newest first.
     own: VecDeque<WholeDigest>,
-    /// The peers that run the same release.
-    peers: BTreeMap<u16, Peer>,
     /// Until when this replica's operator wants a trial, and until when anybody does.
     asks_until: Nanos,
     trial_until: Nanos,
@@ -46,9 +44,9 @@ pub(super) struct NewFields {
     has_warned: bool,
 }
 
-struct Peer {
+/// What a peer of the same release has reported.
+pub(super) struct PeerFields {
     since: Nanos,
-    heard: Nanos,
     digests: VecDeque<WholeDigest>,
     /// The bits in which the latest common digests have differed, without and with a trial.
     differences: [Option<u64>; 2],
@@ -83,33 +81,34 @@ fn name_fields(names: &[String], bits: u64) -> String {
 }
 
 impl NewFields {
-    pub(crate) fn add(&mut self, last: Position, digest: u64) {
+    pub(crate) fn add(&mut self, last: Position, digest: u64, peers: &mut Peers) {
         let (after, digest, is_trial) = (field(last), digest.into(), self.awaits_trial.into());
         remember(&mut self.own, WholeDigest { after, digest, is_trial, wants_trial: 0, differs: 0 });
-        self.peers.values_mut().for_each(|peer| peer.compare(&self.own));
+        peers.rows_mut().filter_map(|peer| peer.fields.as_mut()).for_each(|peer| peer.compare(&self.own));
     }
 
-    /// The peer has restarted, perhaps with other values in its new fields.
-    pub(crate) fn forget_peer(&mut self, peer: u16) {
-        self.peers.remove(&peer);
-    }
-
-    pub(crate) fn report(&self, now: Nanos) -> Option<WholeDigest> {
+    pub(crate) fn report(&self, now: Nanos, peers: &Peers) -> Option<WholeDigest> {
         let newest = *self.own.front()?;
-        let (wants_trial, differs) = ((now < self.asks_until).into(), (self.difference() != 0).into());
+        let (wants_trial, differs) = ((now < self.asks_until).into(), (difference(peers) != 0).into());
         Some(WholeDigest { wants_trial, differs, ..newest })
     }
 
     pub(crate) fn ask_for_trial(&mut self, now: Nanos) {
         (self.asks_until, self.trial_until) = (now + TRIAL_LIFE / 2, now + TRIAL_LIFE);
     }
-
-    fn difference(&self) -> u64 {
-        self.peers.values().filter_map(|peer| peer.differences[0]).fold(0, |all, bits| all | bits)
-    }
 }
 
-impl Peer {
+/// The running peers of the same release, with their ids.
+fn same_release(peers: &Peers) -> impl Iterator<Item = (u16, &PeerFields)> {
+    peers.running().filter_map(|(peer, report)| Some((report.sender.id, peer.fields.as_ref()?)))
+}
+
+/// The bits in which the digest of any of them differs.
+fn difference(peers: &Peers) -> u64 {
+    same_release(peers).filter_map(|(_, peer)| peer.differences[0]).fold(0, |all, bits| all | bits)
+}
+
+impl PeerFields {
     fn compare(&mut self, own: &VecDeque<WholeDigest>) {
         for own in own.iter().rev() {
             if let Some(other) = self.digests.iter().find(|other| is_comparable(own, other)) {
@@ -138,7 +137,7 @@ impl Replica {
 
     /// Names the new fields in which the state differs from that of a peer.
     pub fn differing_fields(&self) -> String {
-        self.name_fields(self.new_fields.difference())
+        self.name_fields(difference(&self.peers))
     }
 
     pub(super) fn name_fields(&self, bits: u64) -> String {
@@ -147,29 +146,36 @@ impl Replica {
 
     pub(super) fn field_verdict(&self, now: Nanos) -> FieldVerdict {
         let patience = (4 * self.digests.interval).clamp(WAIT.start, WAIT.end);
-        let judge = |(&id, peer): (&u16, &Peer)| match peer.differences {
+        let judge = |(id, peer): (u16, &PeerFields)| match peer.differences {
             [_, Some(bits @ 1..)] => FieldVerdict::Differ { peer: id, bits },
             [Some(0), _] | [_, Some(0)] => FieldVerdict::Equal,
             [Some(_), None] => FieldVerdict::NeedsTrial,
             [None, None] if now - peer.since < patience => FieldVerdict::Pending,
             [None, None] => FieldVerdict::Equal,
         };
-        self.new_fields.peers.iter().map(judge).max().unwrap_or(FieldVerdict::Equal)
+        same_release(&self.peers).map(judge).max().unwrap_or(FieldVerdict::Equal)
     }
 
     pub(super) fn hears_whole_digest(&mut self, now: Nanos, id: u16, heard: &ReplicaComparison) {
         let (needs, fields) = (&self.needs, &mut self.new_fields);
         let is_same_release = !needs.new_fields().is_empty()
             && needs.contract.as_ref().map(|own| own.own_id.types())
-                == Some(ShapeId(heard.report.shape.get()).types())
-            && self.rollout.highest_of(id) == Some(needs.identity.highest);
-        let known = fields.peers.remove(&id);
+                == Some(ShapeId(heard.report.shape.get()).types());
         // A diverged replica makes no trial, and its state no longer counts.
-        if !is_same_release || !self.first_comparison.has_peer(id) || fields.peers.len() == REPLICAS {
+        let mut candidates =
+            self.peers.candidates().map(|(_, report)| (report.sender.id, *report.versions.end()));
+        let counts = is_same_release && candidates.any(|peer| peer == (id, needs.identity.highest));
+        drop(candidates);
+        let known = &mut self.peers.row(id).fields;
+        if !counts {
+            *known = None;
             return;
         }
-        let stranger = || Peer { since: now, heard: now, digests: VecDeque::new(), differences: [None; 2] };
-        let mut peer = Peer { heard: now, ..known.unwrap_or_else(stranger) };
+        let peer = known.get_or_insert_with(|| PeerFields {
+            since: now,
+            digests: VecDeque::new(),
+            differences: [None; 2],
+        });
         if let Some(digest) = heard.whole_digest {
             if digest.wants_trial == 1 && needs.version < needs.identity.highest {
                 fields.trial_until = now + TRIAL_LIFE;
@@ -177,26 +183,27 @@ impl Replica {
             remember(&mut peer.digests, digest);
             peer.compare(&fields.own);
         }
-        fields.peers.insert(id, peer);
     }
 
     /// Begins and ends trials. Returns a warning when the fields have begun to differ.
     #[inline]
     pub(super) fn watch_new_fields(&mut self, now: Nanos) -> Option<Action> {
         let fields = &mut self.new_fields;
-        if fields.peers.is_empty() && !fields.is_in_trial {
+        if self.needs.new_fields().is_empty() && !fields.is_in_trial {
             return None;
         }
-        fields.peers.retain(|_, peer| now - peer.heard < PEER_LIFE);
         if fields.is_in_trial != (now < fields.trial_until) {
             fields.is_in_trial ^= true;
             fields.own.retain(|digest| digest.is_trial == 0);
-            fields.peers.values_mut().for_each(|peer| peer.differences[1] = None);
+            self.peers
+                .rows_mut()
+                .filter_map(|peer| peer.fields.as_mut())
+                .for_each(|peer| peer.differences[1] = None);
             self.digests.ask_again();
             self.digests.shorten_stride();
             self.digests.hurry();
         }
-        let differs = fields.difference() != 0;
+        let differs = difference(&self.peers) != 0;
         (!core::mem::replace(&mut fields.has_warned, differs) && differs).then_some(Action::WarnOfNewFields)
     }
 }

@@ -6,31 +6,21 @@
 
 use super::envelope::Declaration;
 use super::new_fields::FieldVerdict;
+use super::peers::{PEER_LIFE, REPORT_INTERVAL};
 use super::service::{ActiveShape, Identity, Needs, ShapeId};
 use super::{Hold, Replica};
-use crate::limits::{MS, REPLICAS};
+use crate::limits::MS;
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
-use alloc::collections::BTreeMap;
 use alloc::string::String;
 use core::fmt;
-use core::ops::RangeInclusive;
 use wire::ServiceName;
 
-const REPORT_INTERVAL: Nanos = 1000 * MS;
-/// How long a replica listens before it knows its peers, and how long a silent one still counts.
-pub(super) const LISTENING_TIME: Nanos = 5 * REPORT_INTERVAL / 2;
-pub(super) const PEER_LIFE: Nanos = 5 * REPORT_INTERVAL;
 /// How long a request holds. So no switch begins long after its caller has given up.
 const REQUEST_LIFE: Nanos = 500 * MS;
 
 #[derive(Default)]
 pub(super) struct Rollout {
-    /// The other replicas of the service: when each was heard, and its versions.
-    peers: BTreeMap<u16, (Nanos, RangeInclusive<u32>)>,
-    /// The same with a hash of each one's shape.
-    shapes: BTreeMap<u16, (Nanos, ShapeId)>,
-    listens_since: Option<Nanos>,
     report_at: Nanos,
     /// The version to switch to, and until when.
     request: Option<(u32, Nanos)>,
@@ -67,46 +57,16 @@ pub enum UpgradeRefusal {
 impl Rollout {
     /// Whether the peers should get a report now.
     pub(crate) fn is_report_due(&mut self, now: Nanos) -> bool {
-        self.listens_since.get_or_insert(now);
         let is_due = now >= self.report_at;
         if is_due {
             self.report_at = now + REPORT_INTERVAL;
-            self.peers.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
-            self.shapes.retain(|_, (heard, _)| now - *heard < PEER_LIFE);
         }
         is_due
-    }
-
-    /// Whether it has listened for long enough to have heard every running replica.
-    pub(crate) fn knows_peers(&self, now: Nanos) -> bool {
-        self.listens_since.is_some_and(|since| now - since >= LISTENING_TIME)
     }
 
     /// Whether the program asks for a switch.
     pub(crate) fn is_requested(&self, now: Nanos) -> bool {
         self.request.is_some_and(|(_, until)| now < until)
-    }
-
-    pub(crate) fn has_peers(&self) -> bool {
-        !self.peers.is_empty()
-    }
-
-    pub(crate) fn highest_of(&self, peer: u16) -> Option<u32> {
-        self.peers.get(&peer).map(|(_, versions)| *versions.end())
-    }
-
-    pub(crate) fn hears_shape(&mut self, now: Nanos, peer: u16, shape: ShapeId) {
-        self.shapes.remove(&peer);
-        if self.shapes.len() < REPLICAS {
-            self.shapes.insert(peer, (now, shape));
-        }
-    }
-
-    pub(crate) fn hears(&mut self, now: Nanos, peer: u16, versions: RangeInclusive<u32>) {
-        self.peers.remove(&peer);
-        if self.peers.len() < REPLICAS {
-            self.peers.insert(peer, (now, versions));
-        }
     }
 }
 
@@ -127,9 +87,8 @@ impl Replica {
             return Ok(self.needs.described_version().is_some());
         }
         self.needs.identity.check_version(version).map_err(|_| UpgradeRefusal::Own)?;
-        let peers = &self.rollout.peers;
-        if let Some((&id, _)) = peers.iter().find(|(_, (_, versions))| !versions.contains(&version)) {
-            return Err(UpgradeRefusal::Peer { id });
+        if let Some((_, peer)) = self.peers.running().find(|(_, peer)| !peer.versions.contains(&version)) {
+            return Err(UpgradeRefusal::Peer { id: peer.sender.id });
         }
         // The types of a release describe its highest version.
         let is_highest = version == self.needs.identity.highest;
@@ -138,7 +97,7 @@ impl Replica {
                 return Err(UpgradeRefusal::Fields { id, names: self.name_fields(bits) });
             }
             FieldVerdict::NeedsTrial => self.new_fields.ask_for_trial(now),
-            FieldVerdict::Equal if self.rollout.knows_peers(now) => {
+            FieldVerdict::Equal if self.peers.are_known() => {
                 self.rollout.request = Some((version, now + REQUEST_LIFE));
             }
             FieldVerdict::Equal | FieldVerdict::Pending => {}
@@ -152,7 +111,7 @@ impl Replica {
         };
         // The types of a release describe its highest version.
         let is_own = version == identity.highest;
-        let shapes = &self.rollout.shapes;
+        let shapes = || self.peers.running().filter_map(|(peer, _)| peer.shape);
         // Equal code may have other defaults on each host, so those must not hold new types back (invariant 33).
         let objects = |active: &ActiveShape, peer: ShapeId| match active.rules.has_recorded_types() {
             true => peer != contract.own_id,
@@ -163,15 +122,13 @@ impl Replica {
             None => true,
             Some(active) if !is_own || active.hash == contract.own_hash => return ShapeNeed::Settled,
             Some(active) if active.shape.is_empty() => true,
-            Some(active) if shapes.values().any(|(_, peer)| objects(active, *peer)) => {
+            Some(active) if shapes().any(|peer| objects(active, peer)) => {
                 return ShapeNeed::Settled;
             }
-            Some(_) if self.rollout.knows_peers(now) && self.field_verdict(now) != FieldVerdict::Equal => {
+            Some(_) if self.peers.are_known() && self.field_verdict(now) != FieldVerdict::Equal => {
                 return ShapeNeed::Settled;
             }
-            Some(_) => {
-                learner.is_only_replica() && learner.peers().is_empty() || self.rollout.knows_peers(now)
-            }
+            Some(_) => self.knows_peers(learner),
         };
         if !is_certain || !learner.has_read_to_end() {
             return ShapeNeed::Undecided;
