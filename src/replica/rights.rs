@@ -5,28 +5,7 @@
 
 use super::Replica;
 use super::saving::Persistence;
-use wire::{Agreement, level};
-
-/// A reason why a replica holds back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Hold {
-    Restoring,
-    Yielding,
-    Disputed,
-    Listening,
-    Damaged,
-    AwaitingVerdict,
-    Behind,
-    Replaying,
-    OldLevel,
-    Unconfirmed,
-    UnconfirmedChanges,
-    Unnamed,
-    Unregistered,
-    Unbegun,
-    Uncompared,
-    Comparing,
-}
+use wire::{Agreement, Hold, level};
 
 /// Something that a hold may forbid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,19 +53,20 @@ impl Replica {
                     Uncompared
                 )
             }
-            Right::BeReady => {
-                any!(
-                    Restoring,
-                    Yielding,
-                    Damaged,
-                    Behind,
-                    UnconfirmedChanges,
-                    Unnamed,
-                    Unregistered,
-                    Unbegun,
-                    Comparing
-                )
-            }
+            Right::BeReady => any!(
+                CutOff,
+                Restoring,
+                Yielding,
+                Listening,
+                Damaged,
+                Behind,
+                CatchingUp,
+                UnconfirmedChanges,
+                Unnamed,
+                Unregistered,
+                Unbegun,
+                Comparing
+            ),
             // Behind a failure, further calls could fail too, and each would need the vote of this run.
             Right::Submit => any!(Yielding, Behind, OldLevel),
             Right::Tick => any!(Behind, OldLevel),
@@ -122,6 +102,8 @@ impl Replica {
     #[inline(always)]
     pub(super) fn has(&self, hold: Hold) -> bool {
         match hold {
+            Hold::CutOff => self.is_cut_off,
+            Hold::CatchingUp => self.is_catching_up,
             Hold::Restoring => !self.is_following(),
             Hold::Yielding => self.yields(),
             Hold::Disputed => matches!(self.agreement(), Agreement::Disputed | Agreement::Diverged),
@@ -132,7 +114,10 @@ impl Replica {
             // A replay with fixed code may have applied a void command whose votes lie just ahead. Saving that would
             // let the acceptors trim what the last sound snapshot needs.
             Hold::Replaying => {
-                !self.failures.is_live && self.needs.active_shape().is_some() && self.saves.durable.is_some()
+                !self.failures.is_live
+                    && self.needs.active_shape().is_some()
+                    && self.saves.durable.is_some()
+                    && !self.has_passed_all_votes()
             }
             Hold::OldLevel => self.level < level::LOWEST,
             Hold::Unconfirmed => self.prefix.until.is_none(),

@@ -8,7 +8,7 @@ pub(crate) mod level6;
 
 use crate::kinds::{View, fixed};
 use crate::layout::{Declared, Struct, record};
-use crate::{Body, FixedBody, Packet, PositionField, Refusal, level};
+use crate::{Body, FixedBody, Hold, Packet, PositionField, Refusal, level};
 use core::fmt;
 use zerocopy::byteorder::big_endian::{U16, U64};
 use zerocopy::{FromBytes, IntoBytes};
@@ -99,6 +99,14 @@ record! {
     }
 }
 
+record! {
+    /// In the report of a replica that is not ready.
+    pub struct HeldBack: 1 bytes {
+        /// The number of the hold that it waits for; `wire dump` prints its reason.
+        pub hold: u8,
+    }
+}
+
 /// Declares each extension once, with its tag.
 macro_rules! extensions {
     ($($field:ident: $type:ident = $tag:literal,)+) => {
@@ -152,6 +160,7 @@ extensions! {
     log_level: LogLevel = 5,
     only_copy: OnlyCopy = 6,
     running_code: RunningCode = 7,
+    held_back: HeldBack = 8,
 }
 
 const MALFORMED: Refusal = Refusal::Field("a malformed extension");
@@ -164,6 +173,11 @@ pub trait Extensible: FixedBody + Copy {
 }
 
 impl Extensions {
+    /// Why the replica that has sent this report is not ready.
+    pub fn hold(&self) -> Option<Hold> {
+        Hold::from_number(self.held_back?.hold)
+    }
+
     /// The body and the tail of a report with these extensions, in a log of this level.
     pub fn attach<B: Extensible>(&self, mut body: B, level: u8) -> (B, heapless::Vec<u8, BYTES_MAX>) {
         if level >= level::HISTORY {
@@ -224,8 +238,16 @@ pub(crate) fn extended<'a, T: View>(
 
 impl fmt::Display for Extensions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Extensions { path_rate, failed_task, failures, whole_digest, log_level, only_copy, running_code } =
-            self;
+        let Extensions {
+            path_rate,
+            failed_task,
+            failures,
+            whole_digest,
+            log_level,
+            only_copy,
+            running_code,
+            ..
+        } = self;
         if let Some(rate) = path_rate.filter(|rate| rate.bytes_per_second > 0) {
             write!(f, " path {} B/s", rate.bytes_per_second)?;
         }
@@ -251,6 +273,9 @@ impl fmt::Display for Extensions {
         }
         if let Some(RunningCode { session, hash }) = running_code {
             write!(f, " session {session} runs code {:016x}", hash.get())?;
+        }
+        if let Some(hold) = self.hold() {
+            write!(f, " ({hold})")?;
         }
         log_level.map_or(Ok(()), |LogLevel { level }| write!(f, " level {level}"))
     }

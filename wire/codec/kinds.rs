@@ -12,6 +12,7 @@ mod fragment;
 mod health;
 mod heartbeat;
 mod hello;
+mod hold;
 mod invite;
 mod log_digest;
 mod members;
@@ -52,6 +53,7 @@ pub use fragment::{
 pub use health::{HeldKey, KeyList, ReplicaCondition, ReplicaHealth};
 pub use heartbeat::Heartbeat;
 pub use hello::{Hello, HelloMeaning, traits};
+pub use hold::Hold;
 pub use invite::Invite;
 pub use log_digest::LogDigest;
 pub(crate) use members::LIST_ENTRY;

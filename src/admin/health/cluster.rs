@@ -195,6 +195,7 @@ impl ClusterView {
             if let Some(known) = &process.replica {
                 (replica.service, replica.comparison, replica.failures) =
                     (known.service, known.comparison, known.failures);
+                replica.hold = known.hold.filter(|_| report.is_ready == 0);
             }
             process.replica = Some(replica);
             process.unready_reports =
@@ -204,7 +205,7 @@ impl ClusterView {
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
             && let Some(replica) = &mut process.replica
         {
-            replica.service = Some(*report);
+            (replica.service, replica.hold) = (Some(*report), packet.extensions().hold());
             replica.failures = packet.extensions().failures.unwrap_or_else(zerocopy::FromZeros::new_zeroed);
         }
         if let Body::ComparisonReport(report, _) = packet.body

@@ -134,6 +134,8 @@ pub struct ObservedReplica {
     pub comparison: Option<ReplicaComparison>,
     /// All zeros unless the service is typed.
     pub failures: wire::FailureReport,
+    /// Why it is not ready. Below level 7 no replica says that.
+    pub hold: Option<wire::Hold>,
 }
 
 impl ObservedReplica {
@@ -143,6 +145,7 @@ impl ObservedReplica {
             report,
             service: None,
             failures: zerocopy::FromZeros::new_zeroed(),
+            hold: None,
             comparison: None,
             snapshot_error: Some(text).filter(|text| !text.is_empty()),
         }

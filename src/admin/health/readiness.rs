@@ -158,10 +158,11 @@ impl Probe<'_> {
             {
                 Ok(())
             }
-            _ => {
-                Err("its replica does not answer calls yet; it may be catching up, and its log says more"
-                    .into())
-            }
+            _ => Err(match replica.and_then(|replica| replica.hold) {
+                Some(hold) => format!("its replica does not answer calls yet, because {hold}"),
+                None => "its replica does not answer calls yet; it may be catching up, and its log says more"
+                    .into(),
+            }),
         }
     }
 

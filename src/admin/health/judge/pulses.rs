@@ -118,9 +118,15 @@ impl ClusterJudge<'_> {
         }
         // Without a leader or a majority no replica is ready, and other findings say why.
         if !unready.is_empty() && self.has_majority() && cluster.leader(self.now).is_some() {
+            let explain = |one: &ObservedProcess| match one.replica.as_ref().and_then(|replica| replica.hold)
+            {
+                Some(hold) => format!("{} ({hold})", self.labels([one])),
+                None => self.labels([one]),
+            };
+            let unready: Vec<_> = unready.into_iter().map(explain).collect();
             self.findings.problem(
                 "replica-unready",
-                format!("these replicas do not answer yet: {}", self.labels(unready)),
+                format!("these replicas do not answer yet: {}", list(&unready)),
                 "wait while they catch up. If that does not end, read their logs: a replica must hear the leader and \
                  a majority of the voters, and may need the state of another replica that runs",
             );
@@ -155,6 +161,21 @@ mod tests {
         assert_eq!(scene.findings(), []);
         scene.replica(1, |report| report.is_ready = 0);
         assert_eq!(scene.problems(), ["replica-unready"]);
+    }
+
+    #[test]
+    fn an_unready_replica_is_named_with_its_reason() {
+        let mut scene = Scene::healthy();
+        scene.replica(1, |report| report.is_ready = 0);
+        let report: wire::ServiceReport = zerocopy::FromZeros::new_zeroed();
+        let held_back = Some(wire::HeldBack { hold: wire::Hold::Uncompared as u8 });
+        scene.extended(
+            scene.key(Role::Learner, 1),
+            &report,
+            wire::Extensions { held_back, ..Default::default() },
+        );
+        scene.replica(1, |report| report.is_ready = 0);
+        assert!(scene.told("replica-unready").0.contains("(its peers have not compared its state"));
     }
 
     #[test]

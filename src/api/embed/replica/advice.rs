@@ -25,6 +25,13 @@ pub fn log_changes(id: u16, before: Status, now: Status) {
              upgrade; `paxos status` says what to do"
         );
     }
+    match (before.long_hold, now.long_hold) {
+        (former, Some(hold)) if former != Some(hold) => {
+            log::info!(target: "paxos", "replica {id} is not ready, because {hold}")
+        }
+        (Some(_), None) if now.is_ready => log::info!(target: "paxos", "replica {id} is ready"),
+        _ => {}
+    }
     if now.clock_offset != before.clock_offset {
         let ahead = Duration::from_nanos(now.clock_offset).as_secs_f64();
         log::warn!(target: "paxos", "the acceptors' clocks have stepped, and cluster time now runs {ahead:.1} s ahead of them");
