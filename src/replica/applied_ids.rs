@@ -7,11 +7,13 @@
 //! The limits decide what is applied, so they belong to the protocol level. The lengths of replies take no
 //! part, so all services of an order apply the same tries.
 
+use super::chunked_map::ChunkedMap;
 use super::envelope::{put_numbers, take_number};
 use super::replies::RequestId;
 use crate::limits::MS;
 use crate::protocol::Nanos;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::VecDeque;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 /// An id is remembered for at least this much cluster time after its first try was submitted.
@@ -22,17 +24,18 @@ const FULL_GENERATIONS: usize = 4;
 /// An id is also remembered until this many later ranges have come.
 pub const REMEMBERED: usize = FULL_GENERATIONS * GENERATION;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct AppliedIds {
     /// The last sequence number of each range, by its first id.
-    newest: BTreeMap<RequestId, u64>,
+    newest: ChunkedMap<RequestId, u64>,
     /// The oldest first.
     full: VecDeque<Generation>,
 }
 
+#[derive(Clone)]
 struct Generation {
-    /// Sorted, and far smaller than a tree.
-    ranges: Vec<(RequestId, u64)>,
+    /// Sorted, and smaller than a map.
+    ranges: Arc<[(RequestId, u64)]>,
     /// The time of the first stamp after it became full. A request itself may lack a stamp.
     closed_at: Option<Nanos>,
 }
@@ -40,7 +43,7 @@ struct Generation {
 impl AppliedIds {
     pub(crate) fn contains(&self, id: RequestId) -> bool {
         let covers = |first: &RequestId, last: &u64| first.client == id.client && id.sequence <= *last;
-        self.newest.range(..=id).next_back().is_some_and(|(first, last)| covers(first, last))
+        self.newest.up_to(id).is_some_and(|(first, last)| covers(first, last))
             || self.full.iter().any(|Generation { ranges, .. }| {
                 let before = &ranges[..ranges.partition_point(|(first, _)| *first <= id)];
                 before.last().is_some_and(|(first, last)| covers(first, last))
@@ -60,17 +63,16 @@ impl AppliedIds {
             if self.full.len() == FULL_GENERATIONS {
                 self.full.pop_front();
             }
-            let ranges = core::mem::take(&mut self.newest).into_iter().collect();
+            let ranges = core::mem::take(&mut self.newest).iter().copied().collect();
             self.full.push_back(Generation { ranges, closed_at: None });
         }
         let next = last.checked_add(1).map(|sequence| RequestId { sequence, ..first });
-        let last = next.and_then(|next| self.newest.remove(&next)).unwrap_or(last);
-        match self.newest.range_mut(..first).next_back() {
-            Some((id, end)) if id.client == first.client && end.checked_add(1) == Some(first.sequence) => {
-                *end = last;
-            }
-            _ => _ = self.newest.insert(first, last),
-        }
+        let last = next.and_then(|next| self.newest.remove(next)).unwrap_or(last);
+        let adjoins = |(id, end): &&(RequestId, u64)| {
+            id.client == first.client && end.checked_add(1) == Some(first.sequence)
+        };
+        let first = self.newest.up_to(first).filter(adjoins).map_or(first, |(id, _)| *id);
+        self.newest.insert(first, last);
     }
 
     /// A stamp has confirmed that cluster time is `now`.
@@ -84,9 +86,9 @@ impl AppliedIds {
         put_numbers(to, [self.full.len() as u64]);
         for Generation { ranges, closed_at } in &self.full {
             put_numbers(to, [closed_at.unwrap_or(Nanos::MAX)]);
-            write_ranges(to, ranges.iter().copied());
+            write_ranges(to, ranges.len(), ranges.iter());
         }
-        write_ranges(to, self.newest.iter().map(|(first, last)| (*first, *last)));
+        write_ranges(to, self.newest.len(), self.newest.iter());
     }
 
     pub(crate) fn read(from: &mut &[u8]) -> Option<AppliedIds> {
@@ -99,9 +101,9 @@ impl AppliedIds {
     }
 }
 
-fn write_ranges(to: &mut Vec<u8>, ranges: impl ExactSizeIterator<Item = (RequestId, u64)>) {
-    put_numbers(to, [ranges.len() as u64]);
-    put_numbers(to, ranges.flat_map(|(first, last)| [first.client, first.sequence, last]));
+fn write_ranges<'a>(to: &mut Vec<u8>, count: usize, ranges: impl Iterator<Item = &'a (RequestId, u64)>) {
+    put_numbers(to, [count as u64]);
+    put_numbers(to, ranges.flat_map(|(first, last)| [first.client, first.sequence, *last]));
 }
 
 fn read_ranges<T: FromIterator<(RequestId, u64)>>(from: &mut &[u8]) -> Option<T> {

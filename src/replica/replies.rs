@@ -11,10 +11,11 @@
 //! The limits decide what is applied, so they belong to the protocol level.
 
 use super::applied_ids::{AppliedIds, WINDOW};
+use super::chunked_map::ChunkedMap;
 use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::protocol::Nanos;
-use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, VecDeque};
+use alloc::collections::BTreeMap;
+use alloc::sync::Arc;
 use alloc::vec::Vec;
 use core::fmt;
 use core::str::FromStr;
@@ -85,13 +86,12 @@ pub(super) enum Lookup<'a> {
     Full,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Replies {
-    /// The oldest first.
-    queue: VecDeque<Reply>,
-    /// The place of each in the queue, plus `dropped`.
-    index: BTreeMap<RequestId, u64>,
-    dropped: u64,
+    /// By their numbers, which ascend.
+    queue: ChunkedMap<u64, Reply>,
+    /// The number of each.
+    index: ChunkedMap<RequestId, u64>,
     bytes: usize,
     /// For each client, the highest sequence number whose reply was dropped.
     marks: BTreeMap<u64, u64>,
@@ -105,10 +105,11 @@ pub(super) struct Replies {
     scopes: Vec<Scope>,
 }
 
+#[derive(Clone)]
 struct Reply {
     id: RequestId,
     command_hash: u64,
-    bytes: Box<[u8]>,
+    bytes: Arc<[u8]>,
 }
 
 impl Replies {
@@ -140,7 +141,7 @@ impl Replies {
         for other in [Scope::SHARED].iter().chain(&self.scopes) {
             let counts = *other == scope || [*other, scope].contains(&Scope::SHARED);
             let filed = other.file(id);
-            match self.index.get(&filed).map(|at| &self.queue[(at - self.dropped) as usize]) {
+            match self.index.get(filed).and_then(|number| self.queue.get(*number)) {
                 Some(reply) if reply.command_hash == XxHash3_64::oneshot(command) => {
                     return Lookup::Replied(&reply.bytes);
                 }
@@ -175,7 +176,7 @@ impl Replies {
             ids.insert(RequestId { client: *client, sequence: 0 }, *mark);
         }
         let marks = core::mem::take(&mut self.marks);
-        for id in self.index.keys().filter(|id| marks.get(&id.client) < Some(&id.sequence)) {
+        for (id, _) in self.index.iter().filter(|(id, _)| marks.get(&id.client) < Some(&id.sequence)) {
             ids.insert(*id, id.sequence);
         }
     }
@@ -197,7 +198,7 @@ impl Replies {
         put_numbers(to, [self.first_client, self.marks.len() as u64]);
         put_numbers(to, self.marks.iter().flat_map(|(client, sequence)| [*client, *sequence]));
         put_numbers(to, [self.queue.len() as u64]);
-        self.queue.iter().for_each(|reply| reply.write(to));
+        self.queue.iter().for_each(|(_, reply)| reply.write(to));
         if let Some(ids) = &self.ids {
             put_numbers(to, [self.switched_at.unwrap_or(Nanos::MAX)]);
             ids.write(to);
@@ -234,7 +235,7 @@ impl Replies {
 
     /// Writes what the last [`Replies::insert`] got.
     pub(crate) fn write_newest(&self, to: &mut Vec<u8>) {
-        self.queue.back().expect("the newest one stays").write(to);
+        self.queue.last().expect("the newest one stays").1.write(to);
     }
 
     /// Repeats that insertion.
@@ -253,15 +254,16 @@ impl Replies {
     }
 
     fn push(&mut self, reply: Reply) {
-        self.index.insert(reply.id, self.dropped + self.queue.len() as u64);
+        let number = self.queue.last().map_or(0, |(newest, _)| newest + 1);
+        self.index.insert(reply.id, number);
         self.bytes += ENTRY_BYTES + reply.bytes.len();
-        self.queue.push_back(reply);
+        self.queue.insert(number, reply);
     }
 
     fn drop_oldest(&mut self) {
-        let Some(Reply { id, bytes, .. }) = self.queue.pop_front() else { return };
-        self.index.remove(&id);
-        (self.dropped, self.bytes) = (self.dropped + 1, self.bytes - ENTRY_BYTES - bytes.len());
+        let Some((_, Reply { id, bytes, .. })) = self.queue.pop_first() else { return };
+        self.index.remove(id);
+        self.bytes -= ENTRY_BYTES + bytes.len();
         if self.ids.is_none() && id.client >= self.first_client {
             let mark = self.marks.entry(id.client).or_default();
             *mark = id.sequence.max(*mark);

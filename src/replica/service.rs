@@ -12,6 +12,7 @@ mod standalone;
 mod steps;
 mod switches;
 
+pub use bookkeeping::{BookkeepingCopy, PendingHead};
 pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, ShapeId, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of, version_of};
 pub use standalone::Standalone;

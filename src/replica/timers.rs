@@ -4,11 +4,11 @@
 //! counted from there would pass at once. So its timers stay *unarmed* until a tick comes from a
 //! replica that has seen them. At protocol level 3 all timers start like that: see [`super::timeline`].
 
+use super::chunked_map::ChunkedMap;
 use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::protocol::Nanos;
 use crate::pure_std::DefaultHasher;
 use alloc::boxed::Box;
-use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::vec::Vec;
 use core::hash::Hasher;
 use core::time::Duration;
@@ -31,9 +31,9 @@ pub struct Timers {
     pub(super) is_fresh: bool,
     /// How many timers were ever set. It numbers them.
     pub(super) count: u64,
-    queue: BTreeMap<Turn, Timer>,
+    queue: ChunkedMap<Turn, Timer>,
     /// By the hash of the key, so that a search follows no pointer.
-    index: BTreeSet<(u64, Turn)>,
+    index: ChunkedMap<(u64, Turn), ()>,
     /// For a database: the keys of the timers that have changed since its last record.
     changed: Option<Vec<Box<[u8]>>>,
 }
@@ -79,7 +79,7 @@ impl Timers {
     pub fn remaining(&self, key: &[u8]) -> Option<Duration> {
         let turn = self.find(hash(key), key)?;
         Some(Duration::from_nanos(match turn.deadline {
-            UNARMED => self.queue[&turn].after,
+            UNARMED => self.timer(turn).after,
             deadline => deadline.saturating_sub(self.now.max(self.present)),
         }))
     }
@@ -100,20 +100,21 @@ impl Timers {
     }
 
     pub(super) fn first_deadline(&self) -> Option<Nanos> {
-        self.queue.first_key_value().map(|(turn, _)| turn.deadline).filter(|deadline| *deadline != UNARMED)
+        self.queue.first().map(|(turn, _)| turn.deadline).filter(|deadline| *deadline != UNARMED)
     }
 
     pub(super) fn has_unarmed(&self) -> bool {
-        self.queue.last_key_value().is_some_and(|(turn, _)| turn.deadline == UNARMED)
+        self.queue.last().is_some_and(|(turn, _)| turn.deadline == UNARMED)
     }
 
     /// Starts the unarmed ones among the first `count` timers.
     pub(super) fn arm(&mut self, count: u64) {
-        let unarmed = Turn { deadline: UNARMED, number: 0 }..Turn { deadline: UNARMED, number: count };
-        while let Some((&turn, _)) = self.queue.range(unarmed.clone()).next() {
-            let timer = self.queue.remove(&turn).expect("it was just found");
+        let first = Turn { deadline: UNARMED, number: 0 };
+        let next = |timers: &Timers| timers.queue.iter_from(first).next().map(|(turn, _)| *turn);
+        while let Some(turn) = next(self).filter(|turn| turn.number < count) {
+            let timer = self.queue.remove(turn).expect("it was just found");
             let hash = hash(&timer.key);
-            self.index.remove(&(hash, turn));
+            self.index.remove((hash, turn));
             self.insert(hash, Turn { deadline: self.deadline(timer.after), ..turn }, timer);
         }
     }
@@ -121,29 +122,27 @@ impl Timers {
     /// Removes the next timer that is due among the first `count`, and returns its key. The limit keeps
     /// a timer that sets itself again from firing for ever.
     pub(super) fn pop_due(&mut self, count: u64) -> Option<Box<[u8]>> {
-        let first = self.queue.first_entry()?;
-        let Turn { deadline, number } = *first.key();
-        let (turn, timer) = (deadline <= self.now && number < count).then(|| first.remove_entry())?;
-        self.index.remove(&(hash(&timer.key), turn));
+        let (turn, timer) = self.has_due(count).then(|| self.queue.pop_first())??;
+        self.index.remove((hash(&timer.key), turn));
         self.note_change(&timer.key);
         Some(timer.key)
     }
 
     /// Whether [`Timers::pop_due`] would return a key.
     pub(super) fn has_due(&self, count: u64) -> bool {
-        self.queue.first_key_value().is_some_and(|(turn, _)| turn.deadline <= self.now && turn.number < count)
+        self.queue.first().is_some_and(|(turn, _)| turn.deadline <= self.now && turn.number < count)
     }
 
     /// Sets the first timer again, because its callback has failed.
     pub(super) fn postpone_first(&mut self) {
-        if let Some(Timer { key, after }) = self.queue.values().next().cloned() {
+        if let Some((_, Timer { key, after })) = self.queue.first().cloned() {
             self.set(&key, Duration::from_nanos(after.saturating_mul(2)).max(RETRY_MIN));
         }
     }
 
     pub(super) fn write(&self, to: &mut Vec<u8>) {
         put_numbers(to, [self.count, self.queue.len() as u64]);
-        for (turn, timer) in &self.queue {
+        for (turn, timer) in self.queue.iter() {
             put_numbers(to, [turn.deadline, turn.number, timer.after]);
             put_bytes(to, &timer.key);
         }
@@ -171,7 +170,7 @@ impl Timers {
         for key in keys {
             put_bytes(to, &key);
             match self.find(hash(&key), &key) {
-                Some(turn) => put_numbers(to, [1, turn.deadline, turn.number, self.queue[&turn].after]),
+                Some(turn) => put_numbers(to, [1, turn.deadline, turn.number, self.timer(turn).after]),
                 None => put_numbers(to, [0]),
             }
         }
@@ -202,21 +201,28 @@ impl Timers {
     }
 
     fn find(&self, hash: u64, key: &[u8]) -> Option<Turn> {
-        let candidates = self.index.range((hash, Turn::default())..).take_while(|(other, _)| *other == hash);
-        candidates.map(|(_, turn)| *turn).find(|turn| *self.queue[turn].key == *key)
+        let entries = self.index.iter_from((hash, Turn::default())).map(|(entry, ())| *entry);
+        entries
+            .take_while(|(other, _)| *other == hash)
+            .map(|(_, turn)| turn)
+            .find(|turn| *self.timer(*turn).key == *key)
+    }
+
+    fn timer(&self, turn: Turn) -> &Timer {
+        self.queue.get(turn).expect("the index has only the turns of the queue")
     }
 
     fn insert(&mut self, hash: u64, turn: Turn, timer: Timer) {
         self.note_change(&timer.key);
-        self.index.insert((hash, turn));
+        self.index.insert((hash, turn), ());
         self.queue.insert(turn, timer);
     }
 
     fn remove(&mut self, hash: u64, key: &[u8]) -> Option<Timer> {
         let turn = self.find(hash, key)?;
         self.note_change(key);
-        self.index.remove(&(hash, turn));
-        self.queue.remove(&turn)
+        self.index.remove((hash, turn));
+        self.queue.remove(turn)
     }
 }
 

@@ -115,7 +115,7 @@ pub mod peers {
 pub mod saver {
     use crate::embed::{ComparisonJob, Failure, Snapshot};
     use paxos_core::protocol::safety::value_list::Position;
-    use paxos_replica::snapshot::SnapshotHead;
+    use paxos_replica::service::PendingHead;
     use paxos_replica::store::{Displaced, StoredState};
     use std::path::{Path, PathBuf};
 
@@ -139,7 +139,7 @@ pub mod saver {
             None
         }
 
-        pub fn write(&self, _: SnapshotHead, _: Displaced, _: Snapshot) {
+        pub fn write(&self, _: PendingHead, _: Displaced, _: Snapshot) {
             unreachable!("there is no snapshot")
         }
 
@@ -147,7 +147,7 @@ pub mod saver {
             unreachable!("there is no snapshot")
         }
 
-        pub fn offer_early<Asker>(&self, _: SnapshotHead, _: Asker) {
+        pub fn offer_early<Asker>(&self, _: PendingHead, _: Asker) {
             unreachable!("there is no snapshot")
         }
 
@@ -157,7 +157,7 @@ pub mod saver {
             unreachable!("there is no digest")
         }
 
-        pub fn set_aside(&self, _: SnapshotHead, _: Option<Snapshot>) {
+        pub fn set_aside(&self, _: PendingHead, _: Option<Snapshot>) {
             unreachable!("there is no digest")
         }
     }

@@ -12,6 +12,7 @@ use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::Position;
 use crate::pure_std::io::{self, ErrorKind, Read};
 use crate::replies::Replies;
+use crate::snapshot::SnapshotHead;
 use crate::timeline::Timeline;
 use crate::timers::Timers;
 use alloc::vec::Vec;
@@ -44,16 +45,60 @@ struct Bookkeeping {
     timeline: Option<Timeline>,
 }
 
+/// A copy of the bookkeeping that shares its entries with the service. Taking one is quick, so another thread can
+/// encode it while the commands go on.
+pub struct BookkeepingCopy {
+    /// The label and the shape, which are short, in their stored form.
+    front: Vec<u8>,
+    events: EventTail,
+    now: Nanos,
+    timers: Timers,
+    replies: Replies,
+    timeline: Option<Timeline>,
+}
+
+/// The [`SnapshotHead`] of the state after this command, before it is encoded.
+pub struct PendingHead {
+    pub position: Position,
+    pub bookkeeping: BookkeepingCopy,
+}
+
+impl From<PendingHead> for SnapshotHead {
+    fn from(PendingHead { position, bookkeeping }: PendingHead) -> SnapshotHead {
+        SnapshotHead { position, bookkeeping: bookkeeping.encode() }
+    }
+}
+
+impl BookkeepingCopy {
+    pub fn encode(self) -> Vec<u8> {
+        let BookkeepingCopy { front: mut bytes, events, now, timers, replies, timeline } = self;
+        events.write(&mut bytes);
+        if !bytes.is_empty() || now > 0 || timers.count > 0 || !replies.is_empty() {
+            put_numbers(&mut bytes, [now]);
+            timers.write(&mut bytes);
+            replies.write(&mut bytes);
+            timeline.iter().for_each(|timeline| timeline.write(&mut bytes));
+            replies.write_scopes(&mut bytes);
+        }
+        bytes
+    }
+}
+
 impl<M: Machine> Service<M> {
     /// What a snapshot holds beside the state machine's bytes. It has the format of the oldest release that
     /// knows the features in use. Without any it is empty.
     pub fn bookkeeping(&mut self) -> Vec<u8> {
-        self.write(0)
+        self.copy_bookkeeping().encode()
+    }
+
+    /// The same, not yet encoded.
+    pub fn copy_bookkeeping(&mut self) -> BookkeepingCopy {
+        self.copy(0)
     }
 
     /// The same for a peer.
-    pub fn offered_bookkeeping(&mut self) -> Vec<u8> {
-        self.write(self.identity.type_hash)
+    pub fn offered_bookkeeping(&mut self) -> BookkeepingCopy {
+        self.copy(self.identity.type_hash)
     }
 
     /// Replaces the whole state with that of a snapshot. [`Service::restored`] must follow.
@@ -132,25 +177,18 @@ impl<M: Machine> Service<M> {
             | flag(changes.has_reply, HAS_REPLY)
     }
 
-    fn write(&mut self, type_hash: u64) -> Vec<u8> {
-        let (mut bytes, none) = (Vec::new(), Timers::default());
+    fn copy(&mut self, type_hash: u64) -> BookkeepingCopy {
+        let mut front = Vec::new();
         let version = if self.awaits_begin { Label::UNBEGUN } else { self.version };
         let label = Label { name: self.identity.name, version, type_hash };
         let is_of_level_4 = self.active_shape().is_some() || !self.events.is_empty();
         if label != Label::NONE || self.timeline.is_some() || is_of_level_4 {
-            label.write(&mut bytes);
-            self.write_shape(&mut bytes);
-            self.events.write(&mut bytes);
+            label.write(&mut front);
+            self.write_shape(&mut front);
         }
-        let timers = self.machine.timers().map_or(&none, |timers| timers);
-        if !bytes.is_empty() || self.now > 0 || timers.count > 0 || !self.replies.is_empty() {
-            put_numbers(&mut bytes, [self.now]);
-            timers.write(&mut bytes);
-            self.replies.write(&mut bytes);
-            self.timeline.iter().for_each(|timeline| timeline.write(&mut bytes));
-            self.replies.write_scopes(&mut bytes);
-        }
-        bytes
+        let (events, replies) = (EventTail::clone(&self.events), self.replies.clone());
+        let timers = self.machine.timers().cloned().unwrap_or_default();
+        BookkeepingCopy { front, events, now: self.now, timers, replies, timeline: self.timeline }
     }
 
     fn install(&mut self, bookkeeping: Bookkeeping) -> Result<(), Unsupported> {

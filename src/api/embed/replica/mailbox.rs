@@ -4,7 +4,7 @@ use crate::embed::sync::mpsc::{self, Receiver, Sender};
 use crate::embed::sync::{Mutex, lock};
 use crate::embed::transfer::Download;
 use crate::embed::{ComparisonJob, Error, Failure, Snapshot};
-use paxos_replica::snapshot::SnapshotHead;
+use paxos_replica::service::PendingHead;
 use paxos_replica::{StateDigests, UpgradeRefusal};
 use std::io;
 use std::net::TcpStream;
@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::task::Waker;
 
 /// The thread that sends a state to a peer.
-pub type Asker = Sender<(SnapshotHead, Snapshot)>;
+pub type Asker = Sender<(PendingHead, Snapshot)>;
 
 /// What other threads tell the replica's thread.
 pub enum Message {

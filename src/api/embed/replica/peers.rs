@@ -83,7 +83,7 @@ impl Peers {
         let snapshot = move || {
             let (asker, answer) = mpsc::channel();
             mailbox.send(Message::Asked(asker));
-            answer.recv().ok()
+            answer.recv().ok().map(|(head, state)| (head.into(), state))
         };
         let started = TcpListener::bind(address)
             .and_then(|listener| Server::start(listener, Arc::clone(&self.secrets), &self.uploads, snapshot));
