@@ -10,9 +10,14 @@
 //!
 //! The record precedes every such tick. So all replicas that pass step 1 meet the same first tick,
 //! and a service whose states are lost is never taken for a new one.
+//!
+//! Trimming may overtake a new service before its first record holds the log. It has answered nobody then, so its
+//! replica takes these steps too, even if it has replayed and saved a part of the log, or if that record arrives
+//! after all.
 
 use super::peers::LISTENING_TIME;
 use super::rollout::ShapeNeed;
+use super::service::FIRST_VERSION;
 use super::{Action, Hold, Replica, Right};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
@@ -24,12 +29,23 @@ use wire::level;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum History {
     Unread,
-    /// The end of the log has had no saved position of the service since this time.
+    /// The end of the log has had no saved position of the service. So no run of this replica has answered.
+    Founding,
+    /// The same, and a search has listened for peers since this time.
     Absent {
         since: Nanos,
     },
-    /// The log has had one, or a peer was heard. A later `paxos release` does not change that.
+    /// The log has had one, a peer was heard, or the replica could answer. A later `paxos release` does not change that.
     Present,
+}
+
+impl History {
+    /// The search has ended. The next one must listen anew.
+    pub(crate) fn interrupt(&mut self) {
+        if let History::Absent { .. } = self {
+            *self = History::Founding;
+        }
+    }
 }
 
 impl Replica {
@@ -38,14 +54,25 @@ impl Replica {
         matches!(self.history, History::Absent { .. })
     }
 
-    /// Takes note of what a searching learner has read. Returns whether the service may begin late.
-    pub(super) fn may_begin_late(&mut self, now: Nanos, learner: &Learner) -> bool {
-        let (sessions, needs) = (learner.sessions(), &self.needs);
-        // Trimming may overtake step 2 before the log has recorded it. Then the replica takes it again.
-        let is_empty = self.stored.is_none() && self.first_applied.is_none() && !self.has_fetched;
-        if !(needs.awaits_begin || is_empty) || sessions.saved.of(needs.identity.name).next().is_some() {
+    /// Takes note of the records of the service that the learner has read.
+    pub(super) fn read_history(&mut self, learner: &Learner) {
+        let is_foreign = |(id, _)| id != learner.id() || self.history == History::Unread;
+        if self.is_registered || learner.sessions().saved.of(self.needs.identity.name).any(is_foreign) {
             self.history = History::Present;
         } else if self.history == History::Unread && learner.has_read_to_end() {
+            self.history = History::Founding;
+        }
+    }
+
+    /// Takes note of what a searching learner has read. Returns whether the service may begin late.
+    pub(super) fn may_begin_late(&mut self, now: Nanos, learner: &Learner) -> bool {
+        self.read_history(learner);
+        let (sessions, needs) = (learner.sessions(), &self.needs);
+        // A service declares its shape before its first call. Until then the replay has only skipped values.
+        let has_begun = needs.active_shape().is_some() || needs.version > FIRST_VERSION;
+        if !needs.awaits_begin && (has_begun || self.has_fetched) {
+            self.history = History::Present;
+        } else if self.history == History::Founding && learner.has_read_to_end() {
             self.history = History::Absent { since: now };
         }
         self.is_service_new()

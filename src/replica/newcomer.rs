@@ -6,7 +6,8 @@
 //! that runs, or if none answers for a few seconds.
 
 use super::calls::Calls;
-use super::search::PeerSearch;
+use super::search::{PeerSearch, UNUSABLE_LOG};
+use super::service::Unsupported;
 use super::{Action, Phase, Replica};
 use crate::protocol::Nanos;
 use crate::protocol::client::Client;
@@ -20,6 +21,8 @@ pub(super) enum Newcomer {
     Undecided,
     /// It looks for a peer's state instead of applying the order from this command on.
     Searching(Position),
+    /// The log records the state of a peer, which has not answered. So the replica replays the log.
+    Replaying,
     Settled,
 }
 
@@ -48,6 +51,20 @@ impl Replica {
         }
     }
 
+    /// A value has failed for this reason, so the state is of no more use. Returns whether the replica looks for a
+    /// peer's state again, because its release has dropped a version that the replay needs. That peer may still
+    /// have been loading. [`Action::Fail`] follows if none answers now either.
+    #[cold]
+    pub fn searches_again(&mut self, reason: &Unsupported) -> bool {
+        let searches = self.newcomer == Newcomer::Replaying && reason.is_dropped_version();
+        if searches {
+            self.search = Some(PeerSearch::new(Some(UNUSABLE_LOG)));
+            (self.phase, self.newcomer) = (Phase::Searching, Newcomer::Settled);
+            (self.reopen, self.prefix.until) = (Some(HEAD), None);
+        }
+        searches
+    }
+
     #[cold]
     fn look_at_first_value(&mut self, learner: &Learner) {
         let (values, held) = learner.values();
@@ -60,7 +77,7 @@ impl Replica {
     /// Takes the next step of a search that has a choice. `first` is the first command of the order.
     pub(super) fn prefer_peer(&mut self, now: Nanos, learner: &Learner, first: Position) -> Option<Action> {
         // A new service finds nothing for itself in a long log. Only below level 7 may one have left no record.
-        if first.digest != 0 && learner.last_checkpoint() > 0 && self.may_begin_late(now, learner) {
+        if self.may_begin_late(now, learner) && first.digest != 0 && learner.last_checkpoint() > 0 {
             return self.begin_late(now, learner).inspect(|_| self.newcomer = Newcomer::Settled);
         }
         let (sessions, has_end) = (learner.sessions(), learner.has_read_to_end());
@@ -68,19 +85,20 @@ impl Replica {
         let is_successor = !sessions.lineage.is_empty();
         let has_first = |until| is_successor || until > first.instance;
         let mut saved = sessions.saved.of(self.needs.identity.name);
-        let is_hopeless = has_end
-            && (learner.is_only_replica() && learner.peers().is_empty()
-                || !saved.any(|(id, until)| id != learner.id() && has_first(until)));
+        let has_record = saved.any(|(id, until)| id != learner.id() && has_first(until));
+        let is_hopeless = has_end && (learner.is_only_replica() && learner.peers().is_empty() || !has_record);
         let search = self.search.as_mut().expect("the phase began with a search");
         if let Some(peer) = search.next(now, if has_end && !is_hopeless { learner.peers() } else { &[] }) {
             self.phase = Phase::Fetching;
             return Some(Action::Fetch { peer, timeout: search.timeout });
         }
         (is_hopeless || search.is_exhausted()).then(|| {
-            (self.phase, self.search, self.newcomer) = (Phase::Following, None, Newcomer::Settled);
+            (self.phase, self.search) = (Phase::Following, None);
+            self.newcomer = if has_record { Newcomer::Replaying } else { Newcomer::Settled };
             self.reopen = Some(Position::START);
+            self.history.interrupt();
             if self.needs.contract.is_some() {
-                self.failures.begin_scan();
+                self.begin_scan();
             }
             Action::Turn
         })
@@ -104,5 +122,19 @@ mod tests {
         assert!(!replica.may_answer());
         replica.prefix.until = Some(Position { instance: 2, ..first });
         assert!(replica.may_answer());
+    }
+
+    #[test]
+    fn only_a_replay_in_place_of_a_recorded_state_goes_back_to_the_search_and_only_once() {
+        let own = crate::service::Identity { lowest: 2, highest: 2, ..Default::default() };
+        for (newcomer, version, searches) in
+            [(Newcomer::Replaying, 1, true), (Newcomer::Replaying, 3, false), (Newcomer::Settled, 1, false)]
+        {
+            let mut replica =
+                Replica { newcomer, ..Replica::new(StoredState::default(), Needs::default(), 1 << 30) };
+            let reason = Unsupported::Version { version, own };
+            assert_eq!([(); 2].map(|()| replica.searches_again(&reason)), [searches, false]);
+            assert_eq!(replica.is_following(), !searches);
+        }
     }
 }

@@ -17,6 +17,9 @@ const PAUSE_MAX: Nanos = 3_200 * MS;
 const SILENCE_MIN: Nanos = 60_000 * MS;
 pub const SILENCE_MAX: Nanos = 16 * SILENCE_MIN;
 
+/// The cause of a search when the log is whole, but the state is no longer one from which a replay can go on.
+pub(super) const UNUSABLE_LOG: Stop = Stop::Trimmed { next: 0, kept_from: 0 };
+
 pub(super) struct PeerSearch {
     /// Why the log is not enough. `None`: it is, but a peer's state is better.
     pub cause: Option<Stop>,

@@ -245,3 +245,35 @@ fn few_kills_stop_a_service_with_one_failure_a_minute() {
     println!("{stops} of {KILLS} kills have stopped the service, in which {failures} commands have failed");
     assert!(stops <= KILLS / 100);
 }
+
+#[test]
+fn a_replica_saves_during_a_long_replay() {
+    let script = |_| {
+        "suspicion after 400ms; checkpoints every 16 instances; acceptors keep 400 KiB; 3 durable acceptors; \
+         1 proposer; services are typed; 1 replica; replicas get 3 calls; expect replicas answer within 9s; pass 1s; \
+         crash replica 1; client 12 submits 2500 values of 1200 bytes at 2000/s; pass 3s; revive replica 1; \
+         program of learner 1 takes 500ms; expect clients done within 90s; expect replicas answer within 90s"
+            .to_string()
+    };
+    // In some seeds the replica's own file has no `keep`, so that this short log makes no save due.
+    let saves = Cell::new(0);
+    sweep_and(4, script, |world| saves.set(saves.get() + count(world, "saved during a replay")));
+    assert!(saves.get() > 0);
+}
+
+#[test]
+fn a_new_service_begins_again_if_its_first_record_comes_after_the_trimming() {
+    for restart in ["", "restart replica 2; pass 500ms;"] {
+        let script = |_| {
+            format!(
+                "suspicion after 400ms; checkpoints every 16 instances; acceptors keep 20 KiB; 3 durable acceptors; \
+                 1 proposer; there are two services; services are typed; the second service comes late; 3 replicas; \
+                 expect replicas answer within 9s; replicas get 3 calls; hold request from learner 2; \
+                 the second service arrives; pass 500ms; {restart} replica 2 hears nothing; \
+                 client 12 submits 300 values of 1200 bytes at 100/s; pass 4s; restart proposer 1; pass 2s; release; \
+                 pass 100ms; heal; expect replicas answer within 20s"
+            )
+        };
+        sweep_and(1, script, |world| assert_eq!(count(world, "late start"), 1, "{:?}", world.tally()));
+    }
+}

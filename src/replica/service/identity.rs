@@ -178,6 +178,11 @@ impl Unsupported {
     pub fn is_outdated(&self) -> bool {
         matches!(self, Unsupported::Version { version, own } if *version > own.highest)
     }
+
+    /// Whether the state is older than all versions of the state machine, so that a later one would do.
+    pub fn is_dropped_version(&self) -> bool {
+        matches!(self, Unsupported::Version { version, own } if *version < own.lowest)
+    }
 }
 
 impl core::error::Error for Unsupported {}
