@@ -252,8 +252,9 @@ impl Finish {
             if self.idle.is_some() { learner.lacks() == Lack::Nothing } else { learner.has_read_to_end() };
         self.is_complete = has_all && *learner.phase() == LogPhase::Open && learner.demand_start();
         let deadline = since + self.timeout + learner.grace();
-        // The learner delivers after this call, so the last packet needs a turn after its own.
-        let pause = if learner.lag() > 0 { MS } else { 20 * MS };
+        // The learner delivers after this call, so the last packet needs a turn after its own. While it only
+        // waits it must sleep, or a crowd of readers would take the processors from the nodes that serve them.
+        let pause = if learner.holds_next_batch() { MS } else { 20 * MS };
         if self.is_complete || now >= deadline {
             NextTurn::End
         } else {

@@ -103,6 +103,16 @@ fn long_batches_are_read_from_the_disk_for_a_late_learner() {
 }
 
 #[test]
+fn an_acceptor_copies_a_long_log_under_writes_within_its_cache() {
+    run(
+        "acceptors hold 512 KiB; 3 durable acceptors; 1 proposer; client 1 submits 1 value; expect clients done within 5s; \
+         crash acceptor 3; client 2 submits 16000 values of 1300 bytes; expect clients done within 60s; \
+         client 3 submits 2000 values at 1000/s; pass 100ms; revive acceptor 3; expect clients done within 20s; \
+         crash acceptor 1; client 4 submits 1 value; expect clients done within 20s",
+    );
+}
+
+#[test]
 fn a_client_takes_its_long_entries_to_another_cluster() {
     let script = |_| {
         format!(

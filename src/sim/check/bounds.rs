@@ -2,8 +2,9 @@
 
 use super::Checked;
 use crate::failure::hold;
-use paxos_core::limits::{AHEAD_MAX, MS};
+use paxos_core::limits::{AHEAD_MAX, MS, PIPELINE};
 use paxos_core::protocol::Nanos;
+use paxos_core::protocol::acceptor::Acceptor;
 use wire::{Ballot, Body, Packet, Phase2a, ProcessId};
 
 /// A leader proposes no further beyond its watermark than an acceptor accepts.
@@ -87,6 +88,30 @@ impl BallotPace {
 pub fn store(who: ProcessId, top: u64, frontier: u64) -> Checked {
     let most = frontier.saturating_add(AHEAD_MAX);
     hold!(top <= most, Bounds, "{who} stores instance {}, and only {frontier} are chosen", top - 1);
+    Ok(())
+}
+
+/// The index of a store, and its blocks that are filled only in part.
+const STORE_SLACK: usize = 6 << 20;
+
+/// An acceptor with a disk holds its `cache` and the batches that it cannot release yet, however far it lags.
+///
+/// # Errors
+/// When it holds more.
+pub fn memory(who: ProcessId, acceptor: &Acceptor) -> Checked {
+    let store = acceptor.store();
+    let Some(excess) = store.allocated().checked_sub(acceptor.cache().saturating_add(STORE_SLACK)) else {
+        return Ok(());
+    };
+    let recent = store.stored(acceptor.complete_until().saturating_sub(PIPELINE));
+    let needed: usize =
+        recent.filter_map(|instance| store.get(instance)).map(|batch| batch.bytes.len()).sum();
+    hold!(
+        excess <= 2 * needed,
+        Bounds,
+        "{who} holds {} bytes, and needs {needed} beside its cache",
+        store.allocated()
+    );
     Ok(())
 }
 

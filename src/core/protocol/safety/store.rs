@@ -5,7 +5,7 @@ use alloc::vec;
 
 use super::batch_memory::{BatchMemory, BatchPlace, Touch};
 use super::shared_run::SharedRun;
-use crate::limits::STORE_MAX;
+use crate::limits::{STORE_MAX, STREAM_MAX};
 use alloc::collections::BTreeMap;
 use core::hash::{Hash, Hasher};
 use wire::{Ballot, Batch, Packet, RUNS_MAX, Range, Run};
@@ -55,9 +55,11 @@ pub enum StoreRefusal {
 pub struct Store {
     chunks: BTreeMap<u64, Box<[StoredBatch]>>,
     memory: BatchMemory,
-    /// The batches that came as decided ones. They may be far older than the proposals, and a block goes only
-    /// when all of its batches may.
+    /// The decided batches that continue the complete log. They may be far older than the proposals, and a block
+    /// goes only when all of its batches may.
     repairs: BatchMemory,
+    /// How far the log was complete at the last [`Store::shrink`].
+    complete_until: u64,
     /// Everything below was decided, and is forgotten.
     kept_from: u64,
     /// Everything below was decided, and is not held here: it is forgotten, or only the acceptor's
@@ -78,7 +80,16 @@ impl Store {
     /// A store that takes `limit` bytes, and at most a block and a chunk more.
     fn bounded(limit: usize, touch: Touch) -> Store {
         let (memory, repairs) = (BatchMemory::new(touch), BatchMemory::new(touch));
-        Store { chunks: BTreeMap::new(), memory, repairs, kept_from: 0, held_from: 0, top: 0, limit }
+        Store {
+            chunks: BTreeMap::new(),
+            memory,
+            repairs,
+            complete_until: 0,
+            kept_from: 0,
+            held_from: 0,
+            top: 0,
+            limit,
+        }
     }
 
     /// An empty store that uses `touch` to get memory from the system.
@@ -129,6 +140,7 @@ impl Store {
     /// Releases the oldest batches while the store takes more than so many bytes, but nothing from
     /// `below` on.
     pub fn shrink(&mut self, bytes: usize, below: u64) {
+        self.complete_until = below;
         while self.allocated() > bytes
             && let Some(newest) = self.memory.oldest().into_iter().chain(self.repairs.oldest()).min()
             && newest < below
@@ -218,13 +230,15 @@ impl Store {
                 return Err(StoreRefusal::Conflict);
             }
             let full = self.is_full();
-            let (memory, other) = match decided {
+            // A proposal that comes late is decided too, and must not hold the blocks of the copy.
+            let is_repair = decided && instance < self.complete_until.max(self.held_from) + 2 * STREAM_MAX;
+            let (memory, other) = match is_repair {
                 true => (&mut self.repairs, &mut self.memory),
                 false => (&mut self.memory, &mut self.repairs),
             };
             memory.borrow_block(other);
             let place = memory.append(instance, bytes, !full).ok_or(StoreRefusal::Full)?;
-            stored = StoredBatch { ballot, place, decided: false, is_repair: decided };
+            stored = StoredBatch { ballot, place, decided: false, is_repair };
         }
         stored.decided |= decided;
         *self.place_mut(instance) = stored;
@@ -326,7 +340,7 @@ impl Store {
 
     /// Bytes that it takes.
     #[inline]
-    fn allocated(&self) -> usize {
+    pub fn allocated(&self) -> usize {
         let index = self.chunks.len() * CHUNK as usize * size_of::<StoredBatch>();
         self.memory.allocated + self.repairs.allocated + index
     }
@@ -449,6 +463,9 @@ mod tests {
         for instance in 0..20_000 {
             if instance % 100 == 0 {
                 put(&mut store, 1_000_000 + instance / 100, B1, "live").unwrap();
+            }
+            if instance == 50 {
+                store.put(999_999, B1, Batch::parse(&bytes).unwrap(), true).unwrap(); // a late proposal
             }
             store.put(instance, B1, Batch::parse(&bytes).unwrap(), true).unwrap();
             store.shrink(2 << 20, instance);
