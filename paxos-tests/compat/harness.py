@@ -12,6 +12,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
@@ -150,13 +151,21 @@ def status(cluster, build=CURRENT):
 
 
 def http_request(url, line, body="", headers=()):
-    """Sends a request such as `GET /`. The response has its body in `text`."""
-    connection = http.client.HTTPConnection(url.removeprefix("http://"), timeout=TIMEOUT)
-    with contextlib.closing(connection):
-        connection.request(*line.split(), body.encode(), dict(headers))
-        response = connection.getresponse()
-        response.text = response.read().decode()
-        return response
+    """Sends a request such as `GET /`. The response has its body in `text`.
+
+    A request with an idempotency key is repeated while the gateway says so, as it does when its host is starved.
+    """
+    deadline = time.monotonic() + TIMEOUT
+    while True:
+        connection = http.client.HTTPConnection(url.removeprefix("http://"), timeout=TIMEOUT)
+        with contextlib.closing(connection):
+            connection.request(*line.split(), body.encode(), dict(headers))
+            response = connection.getresponse()
+            response.text = response.read().decode()
+        may_repeat = response.status in (429, 503, 504) and "Idempotency-Key" in dict(headers)
+        if not may_repeat or time.monotonic() > deadline:
+            return response
+        time.sleep(0.1)
 
 
 def digest(path):

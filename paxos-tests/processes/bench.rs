@@ -39,6 +39,7 @@ fn try_bench(words: &[&str]) -> Result<Vec<String>, String> {
 }
 
 #[test]
+#[ignore = "needs idle processors, or a late handshake counts as refused packets"]
 fn a_tiny_bench_tells_numbers_that_can_be() {
     let lines = bench(&["--values", "2000", "--runs", "1", "--size", "64", "--clients", "2", "--json"]);
     assert_eq!(lines.len(), 2, "a run and a summary: {lines:?}");

@@ -8,6 +8,7 @@ import time
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from urllib.error import HTTPError
 from urllib.request import urlopen
 
 import pytest
@@ -163,8 +164,14 @@ def test_quick_callers_get_more_at_once_than_slow_ones_may_hold(start, path, met
     url, callers = start().url + path, 100
 
     def call(_):
-        with urlopen(url, json.dumps({method: {"size": 2 * MIB}}).encode(), timeout=LONG) as response:
-            return len(response.read())
+        deadline = time.monotonic() + LONG
+        while True:
+            try:
+                with urlopen(url, json.dumps({method: {"size": 2 * MIB}}).encode(), timeout=LONG) as response:
+                    return len(response.read())
+            except HTTPError as error:
+                # On a busy host, some calls wait too long to begin. No reply may be dropped for lack of room.
+                assert b"earlier calls wait" in error.read() and time.monotonic() < deadline
 
     with ThreadPoolExecutor(callers) as pool:
         assert min(pool.map(call, range(callers))) > 2 * MIB

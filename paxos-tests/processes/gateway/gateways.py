@@ -107,11 +107,13 @@ class Cluster(BaseCluster):
         (self.path / "nginx.conf").write_text(f"{head} http {{ access_log off; {text} }}")
         self.spawn("nginx", ["nginx", "-p", ".", "-c", "nginx.conf", "-e", "stderr"])
 
+    def udp_ports(self, name):
+        sockets = subprocess.run(["ss", "-uanp"], check=True, capture_output=True, text=True).stdout
+        return list(map(int, re.findall(rf":(\d+) .*pid={self.processes[name].pid},", sockets)))
+
     def drop_packets(self, name, direction):
         """Drops what the present sockets of a process receive (`--dport`) or send (`--sport`)."""
-        sockets = subprocess.run(["ss", "-uanp"], check=True, capture_output=True, text=True).stdout
-        own = re.findall(rf":(\d+) .*pid={self.processes[name].pid},", sockets)
-        rules = "".join(f"-A INPUT -p udp {direction} {port} -j DROP\n" for port in own)
+        rules = "".join(f"-A INPUT -p udp {direction} {port} -j DROP\n" for port in self.udp_ports(name))
         subprocess.run(["iptables-restore"], input=f"*filter\n{rules}COMMIT\n", check=True, text=True)
 
     def kill(self, name, how=signal.SIGKILL):

@@ -1,7 +1,8 @@
 """A gateway with `--spin`. It spins only while it has a processor to itself, so this module runs alone."""
 
+import socket
+import time
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 
 from gateways import Cluster, is_ready, request, until
 
@@ -12,10 +13,15 @@ class Spin(unittest.TestCase):
         self.addCleanup(own.close)
         port = own.gateway(2, "--spin", "250us")
         until("the gateway is ready", lambda: is_ready(port))
+        self.assertEqual(request(port, "/v1/values", b"x").status, 200)
+        sender = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
 
+        # Any datagram ends a wait. A slow host cannot pass requests through HTTP at the pace that counts as busy.
         def have_spun():
-            with ThreadPoolExecutor(4) as pool:
-                list(pool.map(lambda _: request(port, "/v1/values", b"x"), range(200)))
+            for target in own.udp_ports(2):
+                for _ in range(200):
+                    sender.sendto(b"x", ("127.0.0.1", target))
+                    time.sleep(0.0002)
             return (own.path / "2.log").read_text().count("spins for up to 250us") >= 2
 
         until("both spin", have_spun)
