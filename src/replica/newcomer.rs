@@ -80,15 +80,19 @@ impl Replica {
         if self.may_begin_late(now, learner) && first.digest != 0 && learner.last_checkpoint() > 0 {
             return self.begin_late(now, learner).inspect(|_| self.newcomer = Newcomer::Settled);
         }
-        let (sessions, has_end) = (learner.sessions(), learner.has_read_to_end());
+        // The time for the search begins at the end of the log. Otherwise a busy host would always replay the log.
+        if !learner.has_read_to_end() {
+            return None;
+        }
+        let sessions = learner.sessions();
         // A recovery or a restore may have lowered the saved positions, so any counts in a log that continues another.
         let is_successor = !sessions.lineage.is_empty();
         let has_first = |until| is_successor || until > first.instance;
         let mut saved = sessions.saved.of(self.needs.identity.name);
         let has_record = saved.any(|(id, until)| id != learner.id() && has_first(until));
-        let is_hopeless = has_end && (learner.is_only_replica() && learner.peers().is_empty() || !has_record);
+        let is_hopeless = learner.is_only_replica() && learner.peers().is_empty() || !has_record;
         let search = self.search.as_mut().expect("the phase began with a search");
-        if let Some(peer) = search.next(now, if has_end && !is_hopeless { learner.peers() } else { &[] }) {
+        if let Some(peer) = search.next(now, if is_hopeless { &[] } else { learner.peers() }) {
             self.phase = Phase::Fetching;
             return Some(Action::Fetch { peer, timeout: search.timeout });
         }

@@ -15,16 +15,23 @@ const DISK_OVERHEAD: u64 = 3 * SEGMENT;
 pub fn shortages(conf: &Conf, directory: Option<&Path>) -> Vec<(Severity, String)> {
     let memory = heap::most() as u64;
     let Some(directory) = directory else {
-        return Vec::from_iter(keep_shortage(conf.keep, 0, memory, "in memory"));
+        return Vec::from_iter(keep_shortage(conf.keep, 0, memory, "in memory", true));
     };
     let place = format!("in {}", directory.display());
-    let keep =
-        files::capacity(directory).and_then(|disk| keep_shortage(conf.keep, DISK_OVERHEAD, disk, &place));
+    let keep = files::capacity(directory)
+        .and_then(|disk| keep_shortage(conf.keep, DISK_OVERHEAD, disk, &place, conf.has_line("keep")));
     let limit = heap::too_little(memory as usize).map(|text| (Severity::Problem, text));
     keep.into_iter().chain(limit.or_else(|| cache_shortage(conf.effective_cache(), memory))).collect()
 }
 
-fn keep_shortage(keep: u64, overhead: u64, space: u64, place: &str) -> Option<(Severity, String)> {
+/// `is_bound`: the acceptor trims any log to `keep`. Otherwise it does that only with the log of a service.
+fn keep_shortage(
+    keep: u64,
+    overhead: u64,
+    space: u64,
+    place: &str,
+    is_bound: bool,
+) -> Option<(Severity, String)> {
     let needs = |times: u64| keep.saturating_mul(times).saturating_add(overhead);
     let (severity, needed, when) = match (needs(1), needs(KEPT_FOR_LEARNERS)) {
         _ if keep == u64::MAX => return None, // `all` asks for whatever there is
@@ -33,10 +40,14 @@ fn keep_shortage(keep: u64, overhead: u64, space: u64, place: &str) -> Option<(S
         _ => return None,
     };
     let (keep, needed, space) = (size_text(keep as usize), needed >> 20, space >> 20);
-    let text = format!(
-        "`keep`: with {keep} an acceptor needs {needed}MiB {place}{when}, and can have {space}MiB; write a \
-         smaller `keep`, or give it more space"
-    );
+    let need = format!("an acceptor needs {needed}MiB {place}{when}, and can have {space}MiB");
+    let text = match is_bound {
+        true => format!("`keep`: with {keep} {need}; write a smaller `keep`, or give it more space"),
+        false => format!(
+            "`keep`: without that line the log of a service keeps {keep}, and any other log all its values. So {need}; \
+             give it more space, or write a smaller `keep` if nobody needs the oldest values"
+        ),
+    };
     Some((severity, text))
 }
 
@@ -56,7 +67,7 @@ mod tests {
     #[test]
     fn keep_must_fit_and_should_fit_four_times() {
         let severity =
-            |keep, mib: u64| keep_shortage(keep, DISK_OVERHEAD, mib << 20, "").map(|found| found.0);
+            |keep, mib: u64| keep_shortage(keep, DISK_OVERHEAD, mib << 20, "", true).map(|found| found.0);
         assert_eq!(severity(1 << 30, 1100), Some(Severity::Problem));
         assert_eq!(severity(1 << 30, 4096), Some(Severity::Warning));
         assert_eq!((severity(1 << 30, 4300), severity(u64::MAX, 400)), (None, None));

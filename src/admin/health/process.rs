@@ -319,7 +319,8 @@ impl ObservedProcess {
     /// Acceptor: when its disk or memory will be full at the rate between its last two reports, and
     /// how many bytes it may come to keep; `None` for all. Without a result its log fits.
     pub fn is_full_after(&self) -> Option<(Option<u64>, Duration)> {
-        let before = self.before.as_ref()?;
+        // A copy of the log says nothing about how fast that grows.
+        let before = self.before.as_ref().filter(|before| before.lag <= crate::limits::STREAM_MAX)?;
         let (new, old) = (&self.last.status, &before.status);
         let (kept, keep) = (new.kept_bytes.get(), new.keep.get());
         // More than `keep` says is there for a learner that lags.

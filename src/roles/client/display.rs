@@ -123,7 +123,9 @@ fn missing_acceptors(voters: &[u16], of: AcceptorsHeard) -> String {
         return format!("no majority of the acceptors can vote: {reason}{start}{remedy}");
     }
     match missing.len() {
-        0 => "the leader has lately heard every acceptor; it is busy, cannot reach them, or some have just stopped".into(),
+        0 => "the leader has lately heard every acceptor; it is busy or cannot reach them, their disks are \
+              full, or some have just stopped. `paxos status` says which"
+            .into(),
         _ => format!("the leader hears nothing from acceptor {}", missing.join(", ")),
     }
 }

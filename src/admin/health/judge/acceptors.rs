@@ -200,7 +200,7 @@ impl ClusterJudge<'_> {
                     "disk-full",
                     format!("{name} has no space left and takes no more values"),
                     "free space or inodes on its disk, or give it more memory or open files; it then \
-                     continues by itself",
+                     continues by itself. If nobody needs the oldest values, write a `keep` line and restart it",
                 );
                 self.findings.suggest([Remedy::FreeSpace(Role::Acceptor, process.sender.id)]);
             }
@@ -348,7 +348,9 @@ impl ClusterJudge<'_> {
                 span(time)
             );
             let advice = match most {
-                None => "write a size after `keep`, so that it trims the oldest values".into(),
+                None => {
+                    "give it more room. If nobody needs the oldest values, write a size after `keep`".into()
+                }
                 Some(most) => {
                     format!("write a smaller `keep`, or give it more room: it may keep {}", bytes(most))
                 }
