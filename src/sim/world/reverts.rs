@@ -11,6 +11,7 @@ use crate::network::Who;
 use crate::process::{Actor, LearnerView, RoleView};
 use crate::script::DiskFate;
 use paxos_core::journal::Owner;
+use paxos_core::protocol::acceptor::Acceptor;
 use paxos_core::protocol::safety::output::LineOutput;
 use paxos_core::protocol::safety::value_list::Position;
 use paxos_core::protocol::{Nanos, Stop};
@@ -109,10 +110,10 @@ impl World {
     /// Whether several disks have gone back, and so many acceptors know it that the others cannot help them to
     /// rejoin. The cluster then rightly waits for its operator.
     pub(crate) fn awaits_recovery(&self) -> bool {
-        let serving = self.serving_acceptors();
+        let whole = self.whole_acceptors();
         self.reverts.former.is_some()
-            && 2 * serving.len() <= self.acceptors.len()
-            && self.reverts.objected.iter().any(|id| !serving.contains(id))
+            && 2 * whole.len() <= self.acceptors.len()
+            && self.reverts.objected.iter().any(|id| !whole.contains(id))
     }
 
     fn stranded(&self) -> Option<RoleView<'_>> {
@@ -235,12 +236,21 @@ impl World {
             is_trimmed |= !self.decided_log(id)?.is_whole();
         }
         let disputed = self.acceptors.iter().copied().find(|id| !serving.contains(id));
-        let Some(id) = disputed.filter(|_| is_trimmed && 2 * serving.len() > self.acceptors.len()) else {
+        let Some(id) =
+            disputed.filter(|_| is_trimmed && 2 * self.whole_acceptors().len() > self.acceptors.len())
+        else {
             return Ok(());
         };
         self.count("disputed log moved away");
         self.crash(Who { role: Role::Acceptor, id: Some(id) }, false)?;
         self.restart(Role::Acceptor, id, DiskFate::Empty)
+    }
+
+    /// Those that serve their log, and lack nothing that they have lost. Only these make a majority.
+    fn whole_acceptors(&self) -> Vec<u16> {
+        let is_whole = |one: &Acceptor| one.serves_log() && one.complete_until() >= one.blind_until();
+        let whole = self.alive().filter(|role| matches!(role.actor, Actor::Acceptor(one) if is_whole(one)));
+        whole.map(|role| role.me.id).collect()
     }
 
     fn serving_acceptors(&self) -> Vec<u16> {
