@@ -153,7 +153,7 @@ def status(cluster, build=CURRENT):
 def http_request(url, line, body="", headers=()):
     """Sends a request such as `GET /`. The response has its body in `text`.
 
-    A request with an idempotency key is repeated while the gateway says so, as it does when its host is starved.
+    A request with an idempotency key is repeated while the gateway says so, as on a starved host.
     """
     deadline = time.monotonic() + TIMEOUT
     while True:

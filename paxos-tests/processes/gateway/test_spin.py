@@ -16,7 +16,7 @@ class Spin(unittest.TestCase):
         self.assertEqual(request(port, "/v1/values", b"x").status, 200)
         sender = self.enterContext(socket.socket(type=socket.SOCK_DGRAM))
 
-        # Any datagram ends a wait. A slow host cannot pass requests through HTTP at the pace that counts as busy.
+        # Any datagram ends a wait. On a slow host, requests do not reach the pace that counts as busy.
         def have_spun():
             for target in own.udp_ports(2):
                 for _ in range(200):
