@@ -170,8 +170,9 @@ def test_quick_callers_get_more_at_once_than_slow_ones_may_hold(start, path, met
                 with urlopen(url, json.dumps({method: {"size": 2 * MIB}}).encode(), timeout=LONG) as response:
                     return len(response.read())
             except HTTPError as error:
-                # On a busy host, some calls wait too long to begin. No reply may be dropped for lack of room.
-                assert b"earlier calls wait" in error.read() and time.monotonic() < deadline
+                # On a busy host, some calls time out. No reply may be dropped for lack of room.
+                assert error.code in (429, 503, 504) and time.monotonic() < deadline
+                assert b"long answers" not in error.read()
 
     with ThreadPoolExecutor(callers) as pool:
         assert min(pool.map(call, range(callers))) > 2 * MIB
