@@ -335,9 +335,6 @@ impl Checker {
             Actor::Acceptor(acceptor) if acceptor.has_outdated_life() => Ok(()),
             Actor::Acceptor(acceptor) => {
                 self.promises.promised(role.me, acceptor.life(), acceptor.promised())?;
-                if volume.is_none() {
-                    bounds::memory(role.me, acceptor)?;
-                }
                 if acceptor.is_member() {
                     bounds::store(role.me, acceptor.store().top(), frontier)?;
                     let from = core::mem::replace(&mut role.checked_until, acceptor.complete_until());

@@ -284,6 +284,11 @@ impl World {
             _ => on_disk,
         };
         state.bond.keep(state.me, out.log_id(), holds(actor))?;
+        if let Actor::Acceptor(acceptor) = actor
+            && out.is_durable()
+        {
+            crate::check::bounds::memory(state.me, acceptor)?;
+        }
         if core::mem::take(&mut state.has_met_objection) {
             self.check_objection(state.me)?;
         }
