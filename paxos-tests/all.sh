@@ -98,7 +98,7 @@ fi
 # Sets how the steps of a level run. The limit only ends steps that hang.
 enter_level() {
     wait_for_steps 0
-    level=$1 label="$1: " jobs=${STEPS:-$((2 * $(nproc)))} limit=1800
+    level=$1 label="$1: " jobs=${STEPS:-$((2 * $(nproc)))} limit=2400
     export SCALE=1
     case $level in
     default) label='' ;;

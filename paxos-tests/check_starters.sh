@@ -200,10 +200,11 @@ cp -r "$here"/{lib,run*.sh,generate.sh,paxos.conf} "$tree/paxos-tests"
 touch "$tree/Cargo.toml"
 unset RESULTS CONF PAXOS_TESTS_OUTSIDE SUDO_UID
 results=$tree/paxos-tests/results
-# test_run SCRIPT [VARIABLE=VALUE...]: what the first acceptor has printed, and how often cargo was called.
+# test_run SCRIPT [VARIABLE=VALUE...]: what the acceptors have printed, and how often cargo was called.
+# The first one that ends makes the run end the others, which may not have printed anything yet.
 test_run() {
     outcome env "${@:2}" "$tree/paxos-tests/$1" "$tree/scripts" 12 >/dev/null
-    echo "$(<"$results/logs/acceptor1.log"),$(wc -l <"$work/calls")"
+    echo "$(sort -u "$results"/logs/acceptor*.log),$(wc -l <"$work/calls")"
 }
 edit tested
 expect "a test run after an edit" tested,1 "$(test_run run.sh)"

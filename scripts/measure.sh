@@ -3,7 +3,7 @@
 # It needs root for its network namespaces. Leave the machine idle meanwhile.
 #
 # By default it measures calls, streaming, failover and catch-up. --all measures the whole page,
-# in about an hour after the builds. It needs wrk, iperf3, protoc and Python's venv, and it downloads PySyncObj,
+# in over an hour after the builds. It needs wrk, iperf3, protoc and Python's venv, and it downloads PySyncObj,
 # and etcd and NATS unless they are on PATH. PAXOS_BIN names a program that is built already, with the Python module
 # beside it. The replicated calls always use the library of the working tree.
 set -euo pipefail

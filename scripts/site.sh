@@ -18,6 +18,6 @@ PATH=$tools/bin:$PATH
 pip install --quiet --disable-pip-version-check pdoc==16.0.0 typing-extensions
 [[ $(mdbook --version 2>/dev/null) == 'mdbook v0.5.'* ]] || cargo install --locked --debug --root "$tools" mdbook@0.5.4
 
-cargo doc --locked --no-deps --package paxos --lib --no-default-features --features gateway,testing
+cargo doc --locked --no-deps --package paxos --lib --no-default-features --features gateway,remote,testing
 python3 -B scripts/site_pages.py "$CARGO_TARGET_DIR/doc" "$out"
 echo "site.sh: open $out/index.html"

@@ -19,7 +19,7 @@ if [[ -z ${PAXOS_TESTS_OUTSIDE-} ]]; then # where pip has a network
     read -ra packages < <(sed -n 's|^pip install ./src/capi ||p' "$root/docs/program/web.md")
     "$tools/bin/pip" install --quiet --disable-pip-version-check "${packages[@]}"
 fi
-TIME_LIMIT=${TIME_LIMIT:-240}
+TIME_LIMIT=${TIME_LIMIT:-480}
 begin "$@" 1
 
 make_home

@@ -59,7 +59,7 @@ install_packages() {
 
 install_for_system() {
     install_packages iptables:iptables ip:iproute2 tshark:tshark shellcheck:shellcheck mkfs.ext4:e2fsprogs \
-        tcpdump:tcpdump python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
+        tcpdump:tcpdump strace:strace python3:python3 chromium:chromium systemd-analyze:systemd groff:groff-base tmux:tmux \
         prometheus:prometheus faketime:faketime pkg-config:pkg-config /usr/bin/time:time curl:curl valgrind:valgrind
 }
 

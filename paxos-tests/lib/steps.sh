@@ -6,7 +6,7 @@ NO_LIMIT=100000000 # seconds for a step that compiles, which takes as long as th
 FAILURE='^(FAILED|FAIL:|ERROR:?)( |$)|^test [^ ]+ \.\.\. FAILED' # how the tests report one in their logs
 record=$workspace/target/passed-steps # a line for each step that has passed: the source's fingerprint, a tab, and the name
 label='' # goes before the names of the steps
-passed=0 failures=0 skips=0 number=0 selected=0 table=''
+passed=0 failures=0 skips=0 number=0 selected=0 table='' failed_rows=''
 active=()                                        # numbers of the steps that run
 background=()                                    # the same for those that `behind` has started
 declare -A name_of=() log_of=() begun_at=() done_by=() # by number: name, log, start in µs, second at which it must be done
@@ -16,7 +16,7 @@ declare -A limit_of=()
 row() {
     local text
     text=$(printf '%-7s %7s  %-34s %s' "$@")
-    table+=$text$'\n'
+    if [[ $1 == FAILED ]]; then failed_rows+=$text$'\n'; else table+=$text$'\n'; fi
     clear_progress
     echo "$text"
 }
@@ -73,7 +73,7 @@ begin_step() {
     # shellcheck disable=SC2016 # for the inner shell
     setsid -- "$BASH" -c '
         # Linux may share the processors among sessions first. Then `nice` alone would change nothing.
-        if [[ $1 == nice ]]; then echo 10 2>/dev/null >/proc/self/autogroup; fi
+        if [[ $1 == nice ]]; then echo 15 2>/dev/null >/proc/self/autogroup; fi
         code=0; "$@" || code=$?; echo "${EPOCHREALTIME/./} $code" >"$0"; times >>"$0"
         trap "" TERM; kill -TERM 0 # Orphans in its process group end with the step.
         exit $code' "$RESULTS.end" "$@" </dev/null >>"$RESULTS.log" 2>&1 8<&- &
@@ -183,7 +183,7 @@ beside() {
 }
 
 # behind NAME COMMAND...: at once, with the processor time that the other steps leave. It takes none of their places.
-# That may be a twentieth of a core, so it is no place for real processes with timeouts.
+# That may be a fiftieth of a core, so it is no place for real processes with timeouts.
 behind() {
     begin_step "$1" "$limit" nice "${@:2}"
     done_by[$number]=$NO_LIMIT
@@ -198,14 +198,14 @@ building() {
     wait_for_steps 0
 }
 
-# Prints the table, and ends the script.
+# Prints the table, and ends the script. Failed steps come last, because a long log is often read only at its end.
 conclude() {
     ((selected)) || die "no step of the chosen levels matches '$only'; --long --search --release --list prints all steps"
     [[ ! $list ]] || exit 0
     wait_for_steps 0
     echo
     printf '%-7s %7s  %-34s %s\n' result time step detail
-    printf '%s\n' "$table"
+    printf '%s\n' "$table$failed_rows"
     echo "$passed passed, $failures failed, $skips skipped"
     exit $((failures > 0))
 }

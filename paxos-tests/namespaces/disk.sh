@@ -39,3 +39,12 @@ discard_disks() {
     local name
     for name in "${!disk_of[@]}"; do umount "${disk_of[$name]}" && rm -f -- "$RESULTS/disks/$name.img"; done
 }
+
+# cut_power NAME: shuts its file system down without a flush (EXT4_IOC_SHUTDOWN), kills it, and mounts the disk again.
+cut_power() {
+    local dir=${disk_of[$1]}
+    python3 -c 'import fcntl, os, struct, sys; fcntl.ioctl(os.open(sys.argv[1], 0), 0x8004587D, struct.pack("I", 2))' "$dir"
+    kill_hard "$1" 2>/dev/null
+    await umount "$dir" 2>/dev/null
+    mount -o loop,noatime "$RESULTS/disks/$1.img" "$dir"
+}

@@ -2,7 +2,7 @@
 
 use crate::cluster::Cluster;
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
@@ -113,6 +113,24 @@ fn a_damaged_log_is_told_and_set_aside_and_the_acceptor_starts_without_memory() 
         .find(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("damaged-")))
         .expect("nothing is deleted");
     assert!(bytes == fs::read(aside.join("00000001.log")).expect("it was moved there"));
+}
+
+#[test]
+fn after_an_orderly_stop_a_lost_sector_in_the_last_records_passes_for_no_power_cut() {
+    let cluster = Cluster::with("1", "data votes/%i\n");
+    let ([mut acceptor], _proposers) = (cluster.acceptors([1]), cluster.proposers([1]));
+    let [mut learner] = cluster.learners([1]);
+    let _client = cluster.client(1, "value\n".repeat(100_000), &["--rate", "2000"]);
+    learner.prints(100);
+    acceptor.terminates();
+    let directory = votes(&cluster, 1);
+    let dump = log(&cluster, "dump", &directory).1;
+    let place = dump.lines().filter_map(|line| line.strip_prefix("1:")?.split(' ').next()).next_back();
+    let offset: u64 = place.expect("the log has records").parse().expect("it is a number");
+    let segment = fs::File::options().write(true).open(directory.join("00000001.seg")).expect("it was made");
+    segment.write_all_at(&[0; 512], offset / 512 * 512).expect("it is ours");
+    let (is_clean, text) = log(&cluster, "verify", &directory);
+    assert!(!is_clean && !text.contains("torn"), "{text}");
 }
 
 #[test]

@@ -172,6 +172,16 @@ fn positions_survive_a_restore_and_a_recovery_unless_their_values_were_lost() {
 }
 
 #[test]
+fn a_backup_of_a_whole_log_without_a_service_waits_for_no_heartbeat() {
+    let cluster = Cluster::with("1", "heartbeat 10m\nsuspect 30m\n");
+    let (_servers, file) = ((cluster.acceptors([1]), cluster.proposers([1])), path(&cluster, "backup"));
+    cluster.client(1, "a\n", &[]).succeeds();
+    backup(&cluster, &[&file]).succeeds();
+    let values = cluster.run(&["history"], file.as_ref(), &["--format", "value"], Stdio::null()).succeeds();
+    assert_eq!(values.stdout, b"a\n");
+}
+
+#[test]
 fn a_backup_goes_to_stdout_or_comes_from_a_directory_and_replaces_only_its_own_kind() {
     let (cluster, other) = (durable(), Cluster::with("1", TIMES));
     let (servers, _other_servers) = (start(&cluster), start(&other));

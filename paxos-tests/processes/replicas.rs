@@ -358,7 +358,11 @@ fn a_read_without_a_deadline_waits_for_room() {
         let read = scope.spawn(|| replica.read(Duration::MAX, |text| text.0.len()));
         thread::sleep(Duration::from_millis(300));
         let _servers = cluster.servers();
-        assert_eq!(read.join().expect("no panic"), Ok(length));
+        // The voters may answer the read before they have any of these values, which nobody has acknowledged yet.
+        let seen = read.join().expect("no panic").expect("the read waits");
+        assert!(seen <= length && seen.is_multiple_of(500), "{seen}");
+        assert_eq!(replica.call(b"x", PATIENCE).map(drop), Ok(()));
+        assert_eq!(replica.read(PATIENCE, |text| text.0.len()), Ok(length + 1));
     });
 }
 

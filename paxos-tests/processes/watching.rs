@@ -6,6 +6,7 @@ use crate::sealed::{self, line, scrape, write_keys};
 use paxos::{Config, Replica};
 use serde_json::Value;
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 
 const SETTINGS: &str = "heartbeat 100ms\nsuspect 300ms\nstatus 50ms\n";
 
@@ -133,4 +134,46 @@ fn a_short_wait_makes_no_healthy_cluster_fail() {
         let ended = cluster.run(&["status"], cluster.conf(), &["--wait", "10ms"], Stdio::null()).ends();
         if ended.code == Some(0) { Ok(()) } else { Err(String::from_utf8_lossy(&ended.stdout).into()) }
     });
+}
+
+/// Listening alone never ends before the warm-up, so an earlier end shows that the answers have sufficed.
+fn answers_end_the_wait_unless_a_process_misses_the_question(cluster: &Cluster) {
+    const PERIOD: Duration = Duration::from_secs(1);
+    let (_servers, [mut learner]) = (cluster.servers(), cluster.learners([1]));
+    cluster.client(1, "a\n", &[]).succeeds();
+    let time = |words: &[&str]| {
+        let begun = Instant::now();
+        (cluster.run(words, cluster.conf(), &[], Stdio::null()).ends(), begun.elapsed())
+    };
+    let is_answered = |words: &[&str], least: Duration| {
+        until(|| match time(words) {
+            (ended, took) if ended.code == Some(0) && took < least => Ok(ended.stdout),
+            (ended, took) => Err(format!("after {took:?}: {}", String::from_utf8_lossy(&ended.stdout))),
+        })
+    };
+    is_answered(&["ready", "1"], PERIOD * 5 / 4);
+    let answered: Value = serde_json::from_slice(&is_answered(&["status", "--json"], 2 * PERIOD)).unwrap();
+    let listened: Value =
+        serde_json::from_slice(&time(&["status", "--json", "--wait", "3s"]).0.stdout).unwrap();
+    for field in ["healthy", "findings", "summary"] {
+        assert!(!answered[field].is_null() && answered[field] == listened[field], "{answered}\n{listened}");
+    }
+    // On a busy host the learner may have left the rolls before the tool starts.
+    until(|| {
+        learner.signal(libc::SIGCONT);
+        is_answered(&["status"], 2 * PERIOD);
+        learner.signal(libc::SIGSTOP);
+        (time(&["status"]).1 >= 2 * PERIOD).then_some(()).ok_or("the learner is not awaited".into())
+    });
+}
+
+#[test]
+fn the_tools_ask_through_the_groups() {
+    answers_end_the_wait_unless_a_process_misses_the_question(&sealed::cluster(""));
+}
+
+#[test]
+fn the_tools_ask_each_address_without_multicast() {
+    let cluster = Cluster::unicast("127.0.0.1", "heartbeat 100ms\nsuspect 500ms\n");
+    answers_end_the_wait_unless_a_process_misses_the_question(&cluster);
 }

@@ -75,6 +75,16 @@ def test_a_replay_stops_at_a_point_a_condition_or_a_bug(
     assert (found.position, found.command) == (positions[2], b'{"add":{"amount":-3}}')
     assert paxos.replay("backup", Tally(), after=positions[2], find=lambda tally: tally.total == 3) is None
 
+    steps: list[object] = []
+
+    def note(step: paxos.ReplayStep[Tally]) -> None:
+        steps.append((step.position, step.reply, step.events, step.after.total))
+
+    paxos.replay("backup", Tally(), after=positions[1], for_each=note)
+    assert steps == [(positions[2], b'{"ok":null}', [], 0), (positions[3], b'{"ok":null}', [], 4)]
+    with pytest.raises(ZeroDivisionError):
+        paxos.replay("backup", Tally(), for_each=lambda step: 1 / step.after.total)
+
     with pytest.raises(paxos.Error, match="its cause lies earlier"):
         paxos.replay("backup", Tally(), find=lambda _: True)
     with pytest.raises(ZeroDivisionError):

@@ -24,6 +24,7 @@ class EmptyKey(paxos.Rejected):
 
 class Ticker(paxos.Service):
     service_event_bytes = 4000
+    service_event_file_bytes = 0
     count = 0
 
     @paxos.command
@@ -208,3 +209,31 @@ def test_a_subscriber_outlasts_a_member_change_and_a_deploy_but_not_an_undone_ev
         for undone in seen[2:]:
             with pytest.raises(paxos.EventsLost):
                 restored.replica.events(after=undone.id)
+
+
+def test_a_batch_keeps_its_order_and_a_subscriber_finds_the_gateway_that_has_the_files(config, node):
+    class Lasting(Ticker):
+        service_event_file_bytes = 1 << 20
+
+    Lasting.__name__ = Lasting.__qualname__ = "Ticker"
+    forgetful = node.service(Ticker())
+    with (
+        paxos.Replica(config, 2, "lasting", lasting := Lasting()),
+        paxos.serve(forgetful, "127.0.0.1:0") as first,
+        paxos.serve(lasting, "127.0.0.1:0") as second,
+    ):
+        lasting.tick("a")
+        remote = Remote([first.url, second.url])
+        ticks = [{"tick": {"key": key}} for key in ["", *"ab" * 500]] + ["nonsense", b'{"tick":{"key":"a"}}']
+        for _ in range(2):
+            rejected, *counts, malformed, last = remote.commands(ticks, key="once")
+            assert (rejected.rejection_code, malformed.code) == ("empty-key", "malformed")
+            assert [*counts, last] == list(range(2, 1003))
+        assert asyncio.run(remote.acommands([])) == []
+        with pytest.raises(TypeError, match="a list of commands"):
+            remote.commands(ticks[1])
+        assert values(remote.events("b", after="start"), 500) == list(range(3, 1002, 2))
+        assert values(lasting.replica.events(oldest=True), 1002) == list(range(1, 1003))
+        with pytest.raises(Refused, match="cannot continue after this event"):
+            Remote(first.url).events(after="start")
+        assert lasting.replica.status().oldest_event_age < LONG

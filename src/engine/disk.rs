@@ -9,7 +9,7 @@ pub mod founded;
 pub mod history;
 pub(crate) mod long_wait;
 pub mod markers;
-pub(crate) mod ownership;
+pub mod ownership;
 pub(crate) mod path_watch;
 pub mod recoveries;
 pub mod salvage;

@@ -41,7 +41,7 @@ pub struct EventLoop {
     pub owner: ReactorOwner,
     pub poller: Arc<Poller>,
     pub clock: Clock,
-    alarm: Alarm,
+    pub alarm: Alarm,
     /// Readable when a signal asks this process to end. Signals of a program that embeds the reactor
     /// are its own.
     pub signals: Option<UnixStream>,

@@ -18,6 +18,7 @@ mod failure;
 mod growth;
 mod guests;
 mod journal_thread;
+mod lanes;
 mod stamping;
 
 pub use crate::event_loop::ReactorOwner;
@@ -240,6 +241,7 @@ impl Reactor {
         self.review_description(now);
         self.review_stamp();
         self.clusters.iter_mut().for_each(|cluster| cluster.end_chores(now));
+        self.event_loop.alarm.is_idle = self.clusters.iter().all(|cluster| cluster.is_idle(now));
         self.tell_supervisor(now);
         Ok(None)
     }
@@ -378,7 +380,10 @@ impl Reactor {
                 self.departures.push(Departure { role, outcome: outcome() });
             }
         }
-        self.earlier.forget(&self.clusters.remove(at));
+        let cluster = self.clusters.remove(at);
+        self.earlier.forget(&cluster);
+        // No packet waits for these writes. If they fail, the log ends as it does after a crash.
+        let _ = cluster.close_journal();
     }
 
     fn remove_from(&mut self, at: usize, role: Role) -> Option<HostedRole> {

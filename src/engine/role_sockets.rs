@@ -24,6 +24,7 @@ use paxos_core::driver::guard::SOCKETS;
 use paxos_core::driver::{Driver, ReceiveBuffers};
 use paxos_core::hearing::Hearing;
 use paxos_core::protocol::{Nanos, Notice};
+use paxos_core::roll_call::RollCall;
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
 use std::sync::Arc;
@@ -64,6 +65,8 @@ pub struct RoleSockets {
     /// The level of the lines about its start and its end.
     routine: log::Level,
     hearing: Hearing,
+    /// Only a proposer has it.
+    roll_call: Option<Box<RollCall>>,
     is_unicast: bool,
     print_packets: bool,
     pub reporter: Reporter,

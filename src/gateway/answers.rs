@@ -81,12 +81,21 @@ impl Default for ReplyWindow {
 impl ReplyWindow {
     /// Waits for room for one more reply. A method with short replies needs none.
     pub async fn reserve(&self, estimate: &ReplyEstimate) -> Result<Option<SemaphorePermit<'_>>, Problem> {
-        if estimate.charge() == 0 {
+        self.reserve_bytes(|| estimate.length()).await
+    }
+
+    /// The same for all replies of one request, which will probably have this length.
+    pub async fn reserve_bytes(
+        &self,
+        length: impl Fn() -> usize,
+    ) -> Result<Option<SemaphorePermit<'_>>, Problem> {
+        let charge = || length().saturating_sub(BUFFER).min(REPLIES) as u32;
+        if charge() == 0 {
             return Ok(None);
         }
         let wait = async {
             let _turn = self.queue.lock().await;
-            self.free.acquire_many(estimate.charge()).await.ok()
+            self.free.acquire_many(charge()).await.ok()
         };
         let permit = timeout(TIMEOUT, wait).await;
         permit.map_err(|_| Problem::overloaded("too many earlier calls wait for their replies"))
@@ -105,8 +114,8 @@ impl ReplyEstimate {
         self.0.store(length.max(self.0.load(Relaxed) / 8 * 7), Relaxed);
     }
 
-    fn charge(&self) -> u32 {
-        self.0.load(Relaxed).saturating_sub(BUFFER).min(REPLIES) as u32
+    pub fn length(&self) -> usize {
+        self.0.load(Relaxed)
     }
 }
 

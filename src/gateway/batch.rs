@@ -32,12 +32,15 @@ pub fn is_batch(headers: &HeaderMap) -> bool {
     SUBTYPES.contains(&subtype.trim().to_ascii_lowercase().trim_start_matches("x-"))
 }
 
-pub fn parse_lines(body: &[u8]) -> Result<Vec<Vec<u8>>, Problem> {
+/// The lines that are not blank, with their numbers.
+pub fn lines(body: &[u8]) -> impl Iterator<Item = (&[u8], usize)> {
     let body = body.strip_prefix("\u{feff}".as_bytes()).unwrap_or(body);
+    body.split(|byte| *byte == b'\n').zip(1..).filter(|(line, _)| !line.trim_ascii().is_empty())
+}
+
+pub fn parse_lines(body: &[u8]) -> Result<Vec<Vec<u8>>, Problem> {
     let mut values = Vec::new();
-    for (line, number) in
-        body.split(|byte| *byte == b'\n').zip(1..).filter(|(line, _)| !line.trim_ascii().is_empty())
-    {
+    for (line, number) in lines(body) {
         let refuse = |reason: &dyn Display| {
             Problem::malformed(format!(
                 r#"line {number} must be {{"value":"TEXT"}} or {{"bytes":"HEX"}}: {reason}"#

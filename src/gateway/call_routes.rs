@@ -1,13 +1,14 @@
 //! `POST /v1/commands` and `POST /v1/queries`: admits a call, measures it, and bounds the memory of its answer.
 
-use crate::Problem;
+use crate::batch::is_batch;
 use crate::body::{ReceivedBody, refuse_encodings};
 use crate::calls::Service;
 use crate::feed::TICK;
 use crate::life_cycle::{Component, ServingPhase};
-use crate::limits::{FAILOVER, TIMEOUT, VALUE};
+use crate::limits::{BODY, FAILOVER, TIMEOUT, VALUE};
 use crate::methods::Method;
 use crate::routes::Parts;
+use crate::{Problem, command_batch};
 use axum::body::{Body, HttpBody};
 use axum::extract::State;
 use axum::http::HeaderMap;
@@ -26,7 +27,10 @@ pub async fn command(
     body: Body,
 ) -> Result<Response, Problem> {
     let id = headers.get("idempotency-key").map(|key| request_id(key.as_bytes())).transpose()?;
-    let (service, mut body) = (parts.service(), admit(&parts, &headers, body).await?);
+    if is_batch(&headers) {
+        return command_batch::answer(&parts, admit(&parts, &headers, body, BODY).await?, id).await;
+    }
+    let (service, mut body) = (parts.service(), admit(&parts, &headers, body, VALUE).await?);
     let method = service.commands.find(&body.bytes);
     let call = apply(service, method, mem::take(&mut body.bytes), id);
     // Without a key the client cannot repeat the command elsewhere, so it waits here as long as it may.
@@ -39,7 +43,7 @@ pub async fn query(
     headers: HeaderMap,
     body: Body,
 ) -> Result<Response, Problem> {
-    let (service, mut body) = (parts.service(), admit(&parts, &headers, body).await?);
+    let (service, mut body) = (parts.service(), admit(&parts, &headers, body, VALUE).await?);
     let method = service.queries.find(&body.bytes);
     Ok(measure(method, look(&parts, method, mem::take(&mut body.bytes))).await)
 }
@@ -59,10 +63,15 @@ pub async fn watch_replica(parts: Arc<Parts>) {
     }
 }
 
-async fn admit(parts: &Parts, headers: &HeaderMap, body: Body) -> Result<ReceivedBody, Problem> {
+async fn admit(
+    parts: &Parts,
+    headers: &HeaderMap,
+    body: Body,
+    limit: usize,
+) -> Result<ReceivedBody, Problem> {
     refuse_encodings(headers)?;
     parts.life.admit().await?;
-    parts.bodies.read(body, VALUE).await
+    parts.bodies.read(body, limit).await
 }
 
 async fn apply(

@@ -98,22 +98,35 @@ impl Event {
         let Decision { position, origin: (client, sequence), session, .. } = self.decision;
         let value = Value { position, client, session, sequence, bytes: &self.content };
         let mut text = Vec::with_capacity(self.size());
-        write!(text, "id: {position}\ndata: ").expect("a vector takes everything");
-        self.line_start = text.len() as u32;
-        value.write_json(&mut text);
-        if let Some(json) = hidden_command(&value).map(Codec::json_of)
-            && let Ok(command) = str::from_utf8(&json)
-        {
-            text.truncate(text.len() - "}\n".len());
-            writeln!(text, ",\"command\":{}}}", serde_json::Value::from(command))
-                .expect("a vector takes everything");
-        }
-        text.push(b'\n');
-        self.content = escape_line_breaks(text).into();
+        self.line_start = Format::Events.write(&value, &mut text) as u32;
+        self.content = text.into();
     }
 }
 
 impl Format {
+    /// Replaces `text` with that of a value. Returns where its JSON line begins.
+    pub fn write(self, value: &Value<'_>, text: &mut Vec<u8>) -> usize {
+        text.clear();
+        if self == Format::Events {
+            write!(text, "id: {}\ndata: ", value.position).expect("a vector takes everything");
+        }
+        let line_start = text.len();
+        value.write_json(text);
+        if let Some(json) = hidden_command(value).map(Codec::json_of)
+            && let Ok(command) = str::from_utf8(&json)
+        {
+            text.truncate(text.len() - "}\n".len());
+            text.extend_from_slice(br#","command":"#);
+            serde_json::to_writer(&mut *text, command).expect("a vector takes everything");
+            text.extend_from_slice(b"}\n");
+        }
+        if self == Format::Events {
+            text.push(b'\n');
+        }
+        *text = escape_line_breaks(std::mem::take(text));
+        line_start
+    }
+
     /// What keeps a quiet connection open, and means nothing to its reader.
     pub fn keep_alive(self) -> Vec<u8> {
         if self == Format::Events { b":\n\n".into() } else { b"\n".into() }
@@ -121,7 +134,8 @@ impl Format {
 }
 
 pub fn escape_line_breaks(json: Vec<u8>) -> Vec<u8> {
-    if json.is_ascii() {
+    // Each of the line breaks begins with one of these bytes.
+    if memchr::memchr2(0xc2, 0xe2, &json).is_none() {
         return json;
     }
     let text = String::from_utf8(json).expect("JSON is UTF-8");
@@ -158,6 +172,18 @@ mod tests {
             );
             let line: serde_json::Value = serde_json::from_slice(event.text(Format::Lines)).unwrap();
             assert_eq!((line["command"].as_str(), &line["bytes"]), (command, &hex::encode(&bytes).into()));
+        }
+    }
+
+    #[test]
+    fn an_old_value_has_the_same_text_as_a_recent_one() {
+        let mut text = b"of the value before".to_vec();
+        for bytes in [&b"plain"[..], "\u{2028}é".as_bytes(), b"\xc1M\x81\xa3put\xc4\x02\x01\xff"] {
+            let value = Value { position: Position::new(7, 1, 2), client: 1, session: 0, sequence: 0, bytes };
+            for format in [Format::Events, Format::Lines] {
+                format.write(&value, &mut text);
+                assert_eq!(text, Event::of(&value, None).text(format));
+            }
         }
     }
 

@@ -15,6 +15,7 @@ use crate::backlog::BacklogGauge;
 use crate::event::{Decision, Event, Origin};
 use crate::life_cycle::{Component, LifeCycle, ServingPhase};
 use crate::limits::{FAILOVER, HISTORY_LEARNERS, JOINS, PROBE_PERIOD, START, TIMEOUT};
+use crate::pieces::PieceBudget;
 use crate::recent::{Boundary, RecentValues};
 use crate::retries::Searches;
 use crate::{Problem, backfill, lock};
@@ -53,6 +54,7 @@ pub struct Feed {
     pub searches: Searches,
     /// One permit for each further learner that requests may open.
     pub learners: Arc<Semaphore>,
+    pub pieces: PieceBudget,
     /// One permit for each client that may be joining the cluster.
     pub joins: Semaphore,
     pub must_stop: AtomicBool,
@@ -88,6 +90,7 @@ impl Feed {
             ends: EndRequests::new(),
             searches: Searches::default(),
             learners: Arc::new(Semaphore::new(HISTORY_LEARNERS)),
+            pieces: PieceBudget::default(),
             joins: Semaphore::new(JOINS),
             must_stop: AtomicBool::new(false),
             must_reload: AtomicBool::new(false),

@@ -1,10 +1,11 @@
 //! Serves a reader whose next value is older than the recent ones, with a learner from a bounded pool.
 
-use crate::event::Event;
 use crate::feed::{Feed, TICK, open_learner};
 use crate::limits::{HISTORY_TURN, TIMEOUT};
-use crate::recent::{Cursor, Place};
+use crate::pieces::PieceBuffer;
+use crate::recent::{Cursor, Place, ValueText};
 use crate::{Problem, lock};
+use axum::body::Bytes;
 use axum::http::StatusCode;
 use paxos_broadcast::{Error, FailureKind, Learner, Position};
 use std::sync::Arc;
@@ -14,15 +15,20 @@ use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 /// The next chunk of a response, and the reader's place after it. An empty chunk confirms the place.
-pub type Piece = Result<(Vec<u8>, Cursor), Problem>;
+pub type Piece = Result<(Bytes, Cursor), Problem>;
 
 /// Starts a learner as soon as the pool has one. The channel closes when the reader can continue with the
 /// recent values, when it stalls, and when its turn is over. It then starts again from its place.
 pub async fn start(feed: &Arc<Feed>, cursor: Cursor) -> Result<mpsc::Receiver<Piece>, Problem> {
     let permit = feed.reserve_learner().await?;
     let (sender, pieces) = mpsc::channel(1);
-    let mut turn =
-        HistoryTurn { feed: Arc::clone(feed), sender, cursor, chunk: Vec::new(), has_stalled: false };
+    let mut turn = HistoryTurn {
+        feed: Arc::clone(feed),
+        sender,
+        cursor,
+        piece: PieceBuffer::default(),
+        has_stalled: false,
+    };
     tokio::task::spawn_blocking(move || {
         if let Err(problem) = turn.run() {
             turn.send(Err(problem));
@@ -57,7 +63,7 @@ struct HistoryTurn {
     feed: Arc<Feed>,
     sender: mpsc::Sender<Piece>,
     cursor: Cursor,
-    chunk: Vec<u8>,
+    piece: PieceBuffer,
     /// The reader has missed a piece. The cursor is past it, so a later piece would skip values.
     has_stalled: bool,
 }
@@ -70,12 +76,20 @@ impl HistoryTurn {
             learner.demand_whole_order();
         }
         let (begun, mut progressed, mut headway) = (Instant::now(), None, Headway::new());
+        let mut text = Vec::new();
         while !self.cursor.is_done() {
-            let timeout = if self.chunk.is_empty() { TICK / 5 } else { Duration::ZERO };
+            let timeout = if self.piece.bytes.is_empty() { TICK / 5 } else { Duration::ZERO };
             let mut has_sent = false;
-            match Event::receive(&mut learner, timeout) {
-                Ok(mut event) => {
-                    while !self.cursor.take(&mut event, &mut self.chunk).ok_or_else(broken_value)? {
+            match learner.receive_with_checksum(timeout) {
+                Ok((value, checksum)) => {
+                    self.cursor.format.write(&value, &mut text);
+                    // Like the recent values, it takes a checksum of 0 for none.
+                    let value = ValueText {
+                        position: value.position,
+                        checksum: checksum.filter(|sum| *sum != 0),
+                        text: &text,
+                    };
+                    while !self.take(value)? {
                         if !self.flush() {
                             return Ok(());
                         }
@@ -95,17 +109,17 @@ impl HistoryTurn {
                     if let Some(reached) = reached.filter(|_| self.cursor.is_between_values()) {
                         self.cursor.from = Some(reached);
                     }
-                    has_sent = reached.is_some() || !self.chunk.is_empty();
+                    has_sent = reached.is_some() || !self.piece.bytes.is_empty();
                     if has_sent && !self.flush() {
                         return Ok(());
                     }
                 }
-                Err(_) if !self.chunk.is_empty() => _ = self.flush(),
+                Err(_) if !self.piece.bytes.is_empty() => _ = self.flush(),
                 Err(error) => return Err(refusal(&learner, error)),
             }
             if has_sent {
                 progressed = Some(Instant::now());
-            } else if !self.chunk.is_empty() {
+            } else if !self.piece.bytes.is_empty() {
                 continue;
             }
             let must_yield = begun.elapsed() > HISTORY_TURN && self.feed.learners.available_permits() == 0;
@@ -128,9 +142,18 @@ impl HistoryTurn {
         lock(&self.feed.recent).before_last(0) == Some(Position::START)
     }
 
+    /// Returns whether the rest of the value has fitted the piece.
+    fn take(&mut self, value: ValueText<'_>) -> Result<bool, Problem> {
+        self.piece.reserve();
+        self.cursor.take(value, &mut self.piece.bytes, self.piece.limit).ok_or_else(broken_value)
+    }
+
     fn flush(&mut self) -> bool {
-        let chunk = std::mem::take(&mut self.chunk);
-        self.send(Ok((chunk, self.cursor)))
+        let (piece, begun) = (std::mem::take(&mut self.piece), Instant::now());
+        let limit = piece.limit;
+        let is_taken = self.send(Ok((piece.into_bytes(), self.cursor)));
+        self.piece = self.feed.pieces.next_piece(limit, begun.elapsed());
+        is_taken
     }
 
     /// Returns whether the reader took this piece and all earlier ones in time.
@@ -188,13 +211,15 @@ mod tests {
         let feed =
             Arc::new(Feed::new(Config::single_node(), std::time::Duration::ZERO, LifeCycle::default()));
         let ((sender, mut pieces), cursor) = (mpsc::channel(1), Cursor::new(None, 9, Format::Lines));
-        let mut turn = HistoryTurn { feed, sender, cursor, chunk: b"taken".into(), has_stalled: false };
+        let mut turn =
+            HistoryTurn { feed, sender, cursor, piece: PieceBuffer::default(), has_stalled: false };
+        turn.piece.bytes = b"taken".into();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         let stall = runtime.spawn_blocking(move || {
             assert!(turn.flush());
-            turn.chunk = b"missed".into();
+            turn.piece.bytes = b"missed".into();
             assert!(!turn.flush());
-            assert!(matches!(pieces.try_recv(), Ok(Ok((chunk, _))) if chunk == b"taken"));
+            assert!(matches!(pieces.try_recv(), Ok(Ok((chunk, _))) if chunk == "taken"));
             turn.flush();
             assert!(pieces.is_empty(), "the reader gets a cursor that is past the missed values");
         });

@@ -10,10 +10,11 @@
 //! | [`RECENT`] | 32 | |
 //! | 112 clients for producers, tickets and fences, of under 1 MiB each, and the shared one | 104 | |
 //! | 10 learners: the feed, the backfill and [`HISTORY_LEARNERS`] | 120 | |
+//! | [`LONG_PIECES`] | 8 | |
 //! | [`ANSWERS`] | | 128 |
 //! | [`REPLIES`], of which the replica makes two copies | | 64 |
 //! | [`LONG_EVENTS`] | | 64 |
-//! | sum | 520 | 520 |
+//! | sum | 528 | 520 |
 
 use std::time::Duration;
 
@@ -22,10 +23,13 @@ use std::time::Duration;
 pub const CONNECTIONS: usize = 4096;
 /// Bytes of a request's head, and of the responses that a connection buffers.
 pub const BUFFER: usize = 16 << 10;
-/// Bytes that a reader takes from the order at once. With [`BUFFER`] this is all that a stalled one holds.
+/// Bytes that a reader takes from the order at once. With [`BUFFER`] this is all that a stalled one holds,
+/// apart from its share of [`LONG_PIECES`].
 pub const CHUNK: usize = 8 << 10;
 /// Readers that get a chunk before the other requests have their next turn.
 pub const READER_TURNS: usize = 16;
+/// Tasks that run in one turn of the runtime at most. The posts that it reads in a turn are sent together.
+pub const TURN_TASKS: u32 = 256;
 /// Bytes that the kernel buffers for a connection.
 pub const SOCKET_BUFFER: u32 = 128 << 10;
 /// A connection ends after this long without a whole head. A load balancer must close it first, or
@@ -42,7 +46,7 @@ pub const BOOKMARK: Duration = Duration::from_secs(1);
 pub const VALUE: usize = 1 << 20;
 /// Bytes of a body with many values. The longest value fits in hexadecimal.
 pub const BODY: usize = 4 << 20;
-/// Values in one request.
+/// Values or commands in one request.
 pub const BATCH: usize = 10_000;
 /// Bytes that a value of a batch takes beside its own, from its bookkeeping to its place in the answer.
 pub const VALUE_OVERHEAD: usize = 256;
@@ -67,6 +71,10 @@ pub const TIMEOUT: Duration = Duration::from_secs(10);
 pub const RECENT: usize = 32 << 20;
 /// Learners that read older values.
 pub const HISTORY_LEARNERS: usize = 8;
+/// Bytes of old values that a reader takes at once, while it keeps up.
+pub const PIECE: usize = 256 << 10;
+/// Bytes of all unsent pieces that are longer than a [`CHUNK`]. A learner and its reader hold up to four.
+pub const LONG_PIECES: usize = 4 * HISTORY_LEARNERS * PIECE;
 /// A reader gives its learner back after this long, or as soon as it stalls for a tenth of it.
 pub const HISTORY_TURN: Duration = Duration::from_secs(3);
 

@@ -30,6 +30,15 @@ pub struct Cursor {
     number: Option<u64>,
 }
 
+/// A value as a reader gets it.
+#[derive(Clone, Copy)]
+pub struct ValueText<'a> {
+    pub position: Position,
+    /// See [`Event::checksum`].
+    pub checksum: Option<u64>,
+    pub text: &'a [u8],
+}
+
 /// Where a position lies, seen from the recent values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Place {
@@ -77,24 +86,23 @@ impl Cursor {
         }
     }
 
-    /// Appends as much of the next value as the chunk holds, and returns whether that was all of it.
+    /// Appends as much of the next value as fits a chunk of `limit` bytes, and returns whether that was all of it.
     /// `None`: the reader has a part of another value, so its response cannot continue.
-    pub fn take(&mut self, event: &mut Event, chunk: &mut Vec<u8>) -> Option<bool> {
-        let (next, checksum) = (event.decision.position, event.checksum());
+    pub fn take(&mut self, value: ValueText<'_>, chunk: &mut Vec<u8>, limit: usize) -> Option<bool> {
+        let ValueText { position: next, checksum, text } = value;
         let (position, mut sent) = self.partial.unwrap_or((next, 0));
         if self.gets_checksums
             && let Some(checksum) = checksum.filter(|_| sent == 0 && !self.has_seen_batch_of(next))
         {
             let opening = format!("{{\"checksum\":\"{checksum:016x}\",");
-            if chunk.len() + opening.len() > CHUNK {
+            if chunk.len() + opening.len() > limit {
                 return Some(false);
             }
             chunk.extend_from_slice(opening.as_bytes());
             sent = "{".len();
         }
-        let text = event.text(self.format);
         let rest = text.get(sent..).filter(|_| position == next)?;
-        let length = rest.len().min(CHUNK - chunk.len());
+        let length = rest.len().min(limit - chunk.len());
         chunk.extend_from_slice(&rest[..length]);
         let is_whole = length == rest.len();
         self.partial = (!is_whole && sent + length > 0).then_some((position, sent + length));
@@ -248,8 +256,15 @@ impl RecentValues {
         let mut chunk = Vec::new();
         while !cursor.is_done()
             && let Some(event) = self.events.get_mut((number - self.first) as usize)
-            && cursor.take(event, &mut chunk)?
         {
+            let (position, checksum) = (event.decision.position, event.checksum());
+            if !cursor.take(
+                ValueText { position, checksum, text: event.text(cursor.format) },
+                &mut chunk,
+                CHUNK,
+            )? {
+                break;
+            }
             number += 1;
         }
         cursor.number = Some(number);

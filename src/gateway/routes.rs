@@ -14,7 +14,7 @@ use crate::reports::{Report, Reporter};
 use crate::request_metrics::{CALLS, RequestMetrics};
 use crate::submit::{Submitters, issue_ticket, resume_producer, submit};
 use crate::subscribe::subscribe;
-use crate::{Problem, json};
+use crate::{Problem, json, replica_metrics};
 use axum::Router;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
@@ -215,7 +215,9 @@ async fn metrics(State(parts): State<Arc<Parts>>) -> Result<Response, Problem> {
     let start =
         ("exporter_start_time_seconds", "gauge", "When this exporter or gateway began to count.", started);
     let own = parts.statistics().into_iter().map(|metric| ("paxos_gateway", metric));
-    for (prefix, (name, kind, help, value)) in own.chain([("paxos", start)]) {
+    let work = parts.service.iter().flat_map(|service| replica_metrics::of(&service.calls.status()));
+    let work = work.map(|metric| ("paxos_service", metric));
+    for (prefix, (name, kind, help, value)) in own.chain(work).chain([("paxos", start)]) {
         let name = format!("{prefix}_{name}");
         writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}")
             .expect("a string takes everything");

@@ -5,6 +5,7 @@ use crate::feed::{Feed, TICK};
 use crate::limits::JOIN_TURN;
 use crate::{Problem, lock};
 use paxos_broadcast::{Client, Error, FailureKind, Position};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -28,12 +29,14 @@ pub enum SessionPurpose {
 
 pub struct Session {
     feed: Arc<Feed>,
-    client: Client,
+    client: Arc<Client>,
     purpose: SessionPurpose,
     pub id: u16,
     pub number: u64,
     /// The sequence number of the next value.
     next: Mutex<u64>,
+    /// A task is about to send the values that were offered.
+    is_sending: Arc<AtomicBool>,
 }
 
 /// The values for which a request waits. The learner forgets them when the request ends.
@@ -79,7 +82,16 @@ impl Session {
             match client.begin_session(Duration::ZERO) {
                 Ok((number, former)) => {
                     let (feed, id) = (Arc::clone(feed), client.id().ok_or(Error::TimedOut)?);
-                    return Ok(Session { feed, client, purpose, id, number, next: Mutex::new(former) });
+                    let (client, next) = (Arc::new(client), Mutex::new(former));
+                    return Ok(Session {
+                        feed,
+                        client,
+                        purpose,
+                        id,
+                        number,
+                        next,
+                        is_sending: Arc::default(),
+                    });
                 }
                 Err(Error::TimedOut) if Instant::now() < deadline => sleep(2 * POLL).await,
                 Err(_)
@@ -112,6 +124,11 @@ impl Session {
         let (sender, mut decisions) = mpsc::unbounded_channel();
         let mut awaited = AwaitedValues { feed: &self.feed, origins: Vec::with_capacity(values.len()) };
         let is_shared = self.purpose == SessionPurpose::Shared;
+        if is_shared {
+            // The runtime first reads all posts that have arrived. They then offer their values in one go, and so
+            // share a packet and a sync.
+            tokio::task::yield_now().await;
+        }
         let refused_at = if is_shared { deadline.min(Instant::now() + ROOM_WAIT) } else { deadline };
         for value in values {
             let mut unsent = Some(&value[..]);
@@ -167,7 +184,9 @@ impl Session {
         // The learner may deliver the value before the client returns.
         lock(&self.feed.awaited).insert(origin, sender.clone());
         let outcome = match self.purpose {
-            SessionPurpose::Shared => self.client.try_submit(part).map(|_| None),
+            SessionPurpose::Shared => {
+                self.client.try_offer(part).inspect(|()| self.send_soon()).map(|()| None)
+            }
             _ => self.client.try_submit_part(part),
         };
         if outcome == Ok(None) {
@@ -177,6 +196,17 @@ impl Session {
             lock(&self.feed.awaited).remove(&origin);
         }
         outcome
+    }
+
+    /// Sends the offered values after the tasks that can run now, even if this request ends first.
+    fn send_soon(&self) {
+        if !self.is_sending.swap(true, Relaxed) {
+            let (client, is_sending) = (Arc::clone(&self.client), Arc::clone(&self.is_sending));
+            tokio::spawn(async move {
+                is_sending.store(false, Relaxed);
+                client.send_offered();
+            });
+        }
     }
 
     fn unknown(&self) -> Problem {

@@ -24,6 +24,7 @@ use super::door::{self, Passage, Ruling};
 use super::envelope::{self, Context, Envelope, ShapeNote};
 use super::replies::RequestId;
 use super::rollout::ShapeNeed;
+use super::service::TIME_TICK;
 use super::status::{Briefing, Gate, Status};
 use super::timeline;
 use crate::limits::{CALL_QUEUE, MS, VALUE_MAX};
@@ -135,6 +136,9 @@ pub struct Calls {
     due_tick: Option<u64>,
     /// The number of the last tick in the session, and when it was submitted.
     last_tick: (u64, Nanos),
+    /// The same for time ticks, which need no pause.
+    is_time_tick_due: bool,
+    last_time_tick: u64,
     /// [`Calls::clear`] has met submitted calls.
     has_cleared_calls: bool,
     is_abandoned: bool,
@@ -196,10 +200,12 @@ impl Calls {
         let tick = briefing.tick.filter(|_| briefing.shape_need == ShapeNeed::Settled || !is_unused);
         let tick = tick.filter(|_| number <= latest.values - latest.former);
         let tick = tick.map(|(due, seen)| (due.max(submitted + TICK_PAUSE), seen));
+        let time_tick = briefing.time_tick.filter(|_| self.last_time_tick <= latest.values - latest.former);
         self.briefing = briefing;
         self.queued.release_spare(now);
         self.due_tick = tick.filter(|(due, _)| now >= *due).map(|(_, seen)| seen);
-        tick.map(|(due, _)| due).filter(|due| now < *due)
+        self.is_time_tick_due = time_tick.is_some_and(|due| now >= due);
+        tick.map(|(due, _)| due).into_iter().chain(time_tick).filter(|due| now < *due).min()
     }
 
     /// As of the last briefing, and of the last command that a caller has sent.
@@ -229,9 +235,10 @@ impl Calls {
             has_reader: self.has_queued() && self.has_unplaced_read(),
             is_decided: client.progress().decided == client.progress().offered,
         };
+        self.group_commit.parallel_writes = client.parallel_writes;
         let has_work = !self.group_commit.holds(backlog, now) && self.has_queued()
             || !self.reads.is_empty()
-            || self.due_tick.is_some();
+            || self.is_tick_due();
         has_work && self.offer_all(client, now)
     }
 
@@ -267,11 +274,18 @@ impl Calls {
                 let value = tick.seal(session.incarnation, session.former + client.progress().offered);
                 self.last_tick = (offer(client, &value), now());
             }
+            if self.is_time_tick_due && client.has_room_for(envelope::OVERHEAD_MAX + TIME_TICK.len()) {
+                let value = self
+                    .briefing
+                    .time_tick(now)
+                    .seal(session.incarnation, session.former + client.progress().offered);
+                (self.is_time_tick_due, self.last_time_tick) = (false, offer(client, &value));
+            }
             has_offered = client.progress().offered > before;
             if has_offered && !self.has_queued() && !self.group_commit.is_disabled {
                 client.flush(); // Otherwise the last calls would need a sync of their own.
             }
-        } else if !self.queued.is_empty() || self.due_tick.is_some() {
+        } else if !self.queued.is_empty() || self.is_tick_due() {
             // A new replica may need a peer's state. If that held the command, its reply would be lost.
             has_offered = client.begin_session();
         }
@@ -384,7 +398,7 @@ impl Calls {
     pub fn needs_client(&self, latest: &Session) -> bool {
         let is_skipped =
             self.submitted.front().is_some_and(|span| span.number <= latest.values - latest.former);
-        is_skipped || !self.queued.is_empty() || self.reads_need_client() || self.due_tick.is_some()
+        is_skipped || !self.queued.is_empty() || self.reads_need_client() || self.is_tick_due()
     }
 
     /// Whether a caller waits for the host to catch up, to brief, or to hand out a refusal.
@@ -393,8 +407,15 @@ impl Calls {
         self.has_queued() && (self.session.is_none() || self.is_gated) || self.has_answers()
     }
 
+    #[inline]
+    fn is_tick_due(&self) -> bool {
+        self.due_tick.is_some() || self.is_time_tick_due
+    }
+
     fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &dyn Fn() -> Nanos) {
-        if self.briefing.shape_need != ShapeNeed::Settled {
+        // A log at its bound takes few batches, so calls would keep the time tick out that the next save needs.
+        if self.briefing.shape_need != ShapeNeed::Settled || self.briefing.lacks_stamp && client.awaits_save()
+        {
             self.is_gated = true;
             return;
         }
@@ -524,6 +545,11 @@ impl Briefing {
             }
             _ => Envelope { time: self.time(now), context: Some(self.context), ..tick },
         }
+    }
+
+    fn time_tick(&self, now: &dyn Fn() -> Nanos) -> Envelope<'static> {
+        let context = Some(Context { change: None, ..self.context });
+        Envelope { time: self.time(now), tick: Some(0), context, command: TIME_TICK, ..Envelope::default() }
     }
 
     /// The cluster time, if the replica needs it and knows it.

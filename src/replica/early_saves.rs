@@ -93,7 +93,7 @@ impl Replica {
     pub fn captured_early(&mut self, now: Nanos, has_snapshot: bool) -> Option<Position> {
         self.early.end_capture(now);
         if has_snapshot {
-            self.early.writing = self.prefix.last;
+            (self.early.writing, self.work.save_pause) = (self.prefix.last, now - self.capture_began);
         } else {
             self.early.budget.charge(now);
         }

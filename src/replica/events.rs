@@ -2,13 +2,20 @@
 //!
 //! All replicas compute the same events, so events need no packets and no entries. Every id that a
 //! subscriber holds names a real event, or the start. So a replica resumes a subscriber only after an id that
-//! it finds in its tail, and never has to compare the positions of two logs.
+//! it finds, and never has to compare the positions of two logs.
+//!
+//! Events that leave the tail stay in the replica's [files], where a subscriber finds them by the same ids.
 
+mod block;
 mod board;
+mod files;
+mod reader;
 #[cfg(test)]
 mod tests;
 
-pub use board::{EventBoard, EventStart, EventsLost, SubscriberId};
+pub use board::{EventBoard, EventStart, EventsLost};
+pub use files::{EVENT_FILE_BYTES, EventStorage};
+pub use reader::{EventReader, Progress, SharedEvent};
 
 use super::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::protocol::safety::value_list::ValueOrigin;
@@ -73,6 +80,11 @@ impl EventId {
     /// Comes before the first event of a service. Its text is `start`.
     pub const START: EventId = EventId { instance: 0, index: 0, number: 0, tag: 0 };
 
+    /// Grows from event to event within one log.
+    fn rank(self) -> (u64, u32, u32) {
+        (self.instance, self.index, self.number)
+    }
+
     fn write(self, to: &mut Vec<u8>) {
         put_numbers(to, [self.instance, self.index.into(), self.number.into(), self.tag.into()]);
     }
@@ -88,6 +100,11 @@ impl EventTail {
     /// The id of the newest event.
     pub fn last(&self) -> EventId {
         self.id_before(self.events.len())
+    }
+
+    /// The id of the event before the oldest one.
+    pub fn floor(&self) -> EventId {
+        self.floor
     }
 
     /// The events that follow this one. `None`: the tail does not reach it.
@@ -214,3 +231,5 @@ impl fmt::Display for ParseEventIdError {
 }
 
 impl core::error::Error for ParseEventIdError {}
+
+paxos_core::serde_as_text!(EventId);

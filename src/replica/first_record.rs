@@ -18,10 +18,16 @@ pub(super) enum FirstRecord {
 }
 
 impl Replica {
+    /// Whether its snapshot is still too old. The requested save may have come before the state reached the checkpoint.
+    pub(super) fn needs_later_snapshot(&self) -> bool {
+        matches!(self.first_record, FirstRecord::Behind(_))
+            && self.saves.persistence == Persistence::Snapshots
+    }
+
     /// Whether trimming may have overtaken all snapshots of the service. It then asks for a new one.
     pub(super) fn may_be_overtaken(&mut self, learner: &Learner) -> bool {
         let (former, log_id) = (self.first_record, learner.log_id());
-        if former == FirstRecord::Sufficient || !self.is_current(learner) || self.prefix.until.is_none() {
+        if former == FirstRecord::Sufficient || !self.keeps_up(learner) || self.prefix.until.is_none() {
             return matches!(former, FirstRecord::Behind(_));
         }
         let newest = learner.sessions().saved.of(self.needs.identity.name).next().map(|(_, until)| until);

@@ -12,12 +12,11 @@
 //! and a service whose states are lost is never taken for a new one.
 //!
 //! Trimming may overtake a new service before its first record holds the log. It has answered nobody then, so its
-//! replica takes these steps too, even if it has replayed and saved a part of the log, or if that record arrives
-//! after all.
+//! replica takes these steps too, provided that it has only skipped values. It may have saved that state, and the
+//! record may arrive after all.
 
 use super::peers::LISTENING_TIME;
 use super::rollout::ShapeNeed;
-use super::service::FIRST_VERSION;
 use super::{Action, Hold, Replica, Right};
 use crate::protocol::Nanos;
 use crate::protocol::learner::Learner;
@@ -68,9 +67,7 @@ impl Replica {
     pub(super) fn may_begin_late(&mut self, now: Nanos, learner: &Learner) -> bool {
         self.read_history(learner);
         let (sessions, needs) = (learner.sessions(), &self.needs);
-        // A service declares its shape before its first call. Until then the replay has only skipped values.
-        let has_begun = needs.active_shape().is_some() || needs.version > FIRST_VERSION;
-        if !needs.awaits_begin && (has_begun || self.has_fetched) {
+        if !needs.awaits_begin && (!needs.is_unused || self.has_fetched) {
             self.history = History::Present;
         } else if self.history == History::Founding && learner.has_read_to_end() {
             self.history = History::Absent { since: now };

@@ -62,7 +62,7 @@ impl Replica {
     }
 
     pub(super) fn settle_name(&mut self, now: Nanos, learner: &mut Learner) -> Option<Action> {
-        if self.naming == Naming::Settled || !self.is_current(learner) {
+        if self.naming == Naming::Settled || !self.keeps_up(learner) {
             return None;
         }
         let (name, saved) = (self.needs.identity.name, &learner.sessions().saved);

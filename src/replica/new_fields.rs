@@ -26,7 +26,7 @@ const KEPT: usize = 8;
 /// How long a request for a trial holds. Peers hear it once a second.
 const TRIAL_LIFE: Nanos = 3_000 * MS;
 /// How long a peer may stay uncompared before it no longer holds the upgrade back, with quick and with slow
-/// digests. Release 0.7 sends no such digests.
+/// digests. A peer that lags, or whose digests fail, may never report one for a common position.
 const WAIT: core::ops::Range<Nanos> = 3_000 * MS..10_000 * MS;
 /// The lower half of a digest has a *lane* for each new field. Further fields share the lanes.
 const LANES: usize = 8;

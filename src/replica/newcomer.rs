@@ -40,14 +40,14 @@ impl Replica {
     }
 
     /// Lets the calls advance. `latest` is the learner's session for the replica's client id. Call it only
-    /// while [`Replica::is_current`].
+    /// while [`Replica::is_current`], or in the second half of a [turn](Replica::end_turn).
     #[inline]
     pub fn advance(&mut self, calls: &mut Calls, latest: &Session, client: &Client) {
         if client.certain_session() == Some(latest.incarnation) {
             // Further commands were decided after this replica started. It applies them itself,
             // because a peer's state lacks the replies to its calls.
             (self.newcomer, self.failures.is_live) = (Newcomer::Settled, true);
-            calls.advance(latest, client);
+            calls.advance(&self.failures.applied_session(latest), client);
         }
     }
 

@@ -312,6 +312,8 @@ impl fmt::Display for ParseRequestIdError {
 
 impl core::error::Error for ParseRequestIdError {}
 
+paxos_core::serde_as_text!(RequestId);
+
 #[cfg(test)]
 mod tests {
     use super::*;

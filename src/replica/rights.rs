@@ -110,7 +110,7 @@ impl Replica {
             Hold::Listening => self.digests.is_listening() || self.comparison.outcomes.is_listening(),
             Hold::Damaged => self.failures.hides_state(),
             Hold::AwaitingVerdict => !self.failures.is_final(),
-            Hold::Behind => self.failures.is_behind(),
+            Hold::Behind => self.failures.is_stalled(),
             // A replay with fixed code may have applied a void command whose votes lie just ahead. Saving that would
             // let the acceptors trim what the last sound snapshot needs.
             Hold::Replaying => {

@@ -8,6 +8,7 @@ mod bookkeeping;
 mod contract;
 mod identity;
 mod late_start;
+mod present;
 mod standalone;
 mod steps;
 mod switches;
@@ -15,6 +16,8 @@ mod switches;
 pub use bookkeeping::{BookkeepingCopy, PendingHead};
 pub use contract::{ActiveShape, CommandOutcome, CommandRules, Contract, ShapeId, Translation};
 pub use identity::{FIRST_VERSION, Identity, NEEDS_RECORDS, Unsupported, name_of, version_of};
+pub use present::Stamp;
+pub(crate) use present::TIME_TICK;
 pub use standalone::Standalone;
 pub use steps::{Step, Steps, ValueId};
 pub use switches::Switches;
@@ -97,8 +100,19 @@ pub trait Machine {
     {
         command.into()
     }
+    /// Whether this is the reply of a typed state machine to a value that is none of its commands.
+    fn is_undecodable(_reply: &[u8]) -> bool
+    where
+        Self: Sized,
+    {
+        false
+    }
     /// Tells a typed state machine the recorded shape. It returns rules if there is one, or else refuses it.
-    fn adopt_shape(&mut self, _recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+    fn adopt_shape(
+        &mut self,
+        _recorded: Option<&[u8]>,
+        _version: u32,
+    ) -> Result<Option<Box<dyn CommandRules>>, String> {
         Ok(None)
     }
     /// Tells a typed state machine the switches whenever they may have changed. All are off at first.
@@ -137,6 +151,10 @@ pub struct Service<M> {
     awaits_name: bool,
     /// It skips all values until a [`Change::Begin`].
     awaits_begin: bool,
+    /// It is typed, has no recorded shape, and has only skipped values.
+    is_unused: bool,
+    /// How many commands this run has passed to the state machine, or has refused for it. Retries do not count.
+    pub commands: u64,
     events: Box<EventTail>,
     /// The host clears this for commands that were stored below level 4, which left no events.
     pub keeps_events: bool,
@@ -181,7 +199,9 @@ pub struct Needs {
     pub(super) has_taken_name: bool,
     pub(super) awaits_name: bool,
     pub(super) awaits_begin: bool,
+    pub(super) is_unused: bool,
     pub(super) has_unstarted_timers: bool,
+    pub(super) timers: u64,
 }
 
 impl Needs {
@@ -230,6 +250,8 @@ impl<M: Machine> Service<M> {
             has_taken_name: false,
             awaits_name: false,
             awaits_begin: false,
+            is_unused: false,
+            commands: 0,
             events: Box::default(),
             keeps_events: true,
             tags_keys_from: 0,
@@ -240,6 +262,7 @@ impl<M: Machine> Service<M> {
         // The records of a database have no place for the hash of outcomes.
         let shape = service.machine.shape().filter(|_| service.record_room.is_none());
         service.contract = shape.map(|shape| Arc::new(Contract::new(shape, &service.machine)));
+        service.is_unused = service.contract.is_some();
         service.ask_position()?;
         service.lacks_records.take_if(|lacks| !*lacks);
         Ok(service)
@@ -265,6 +288,10 @@ impl<M: Machine> Service<M> {
         let verdict = if let Some(envelope) = Envelope::open(origin.session, origin.sequence, value) {
             self.apply_envelope(origin, envelope, reply, &mut changes)?
         } else {
+            if let Some(stamp) = self.steps.stamp {
+                changes.needs_whole = self.timeline.is_none();
+                changes.is_stamped = self.advance_time_to(stamp);
+            }
             self.show_time(false);
             self.run(origin, (value, None), reply)?;
             if self.lacks_records.is_none() {
@@ -307,6 +334,7 @@ impl<M: Machine> Service<M> {
             has_records: self.record_room.is_some(),
             lacks_records: self.lacks_records == Some(true),
             has_unstarted_timers: timers.as_ref().is_some_and(|timers| timers.has_unarmed()),
+            timers: timers.as_ref().map_or(0, |timers| timers.len() as u64),
             tick: timers.and_then(|timers| Some((due(timers)?, timers.count))),
             ticker: self.ticker,
             now: self.now,
@@ -317,6 +345,7 @@ impl<M: Machine> Service<M> {
             has_taken_name: self.has_taken_name,
             awaits_name: self.awaits_name,
             awaits_begin: self.awaits_begin,
+            is_unused: self.is_unused,
         }
     }
 
@@ -446,17 +475,18 @@ impl<M: Machine> Service<M> {
         reply: &mut Vec<u8>,
     ) -> Result<(), Unsupported> {
         self.identity.check_version(self.version)?;
-        self.callback = Callback::Apply;
+        (self.callback, self.commands) = (Callback::Apply, self.commands + 1);
         if self.active_shape().is_some() {
             return self.run_typed(origin, (command, validation), reply);
         }
         self.machine.apply(origin, command, reply);
+        self.is_unused = self.is_unused && M::is_undecodable(reply);
         Ok(())
     }
 
     #[cold]
     fn switch_version(&mut self, version: u32) -> Result<(), Unsupported> {
-        (self.version, self.callback) = (version, Callback::Upgrade);
+        (self.version, self.callback, self.is_unused) = (version, Callback::Upgrade, false);
         self.steps.end_journal();
         self.machine.on_upgrade(version);
         self.machine.set_service_version(version);
@@ -539,4 +569,4 @@ impl<M: Machine> Service<M> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;

@@ -32,6 +32,11 @@ pub(super) fn is_late(values: u64) -> bool {
     values >= LATE
 }
 
+/// A sender's count of values, unless its service counts from elsewhere than one that has applied `own` values.
+pub(super) fn comparable(seen: u64, own: u64) -> Option<u64> {
+    (seen.abs_diff(own) <= LAG_MAX).then_some(seen)
+}
+
 /// How cluster time follows from the acceptors' clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct TimeBase {

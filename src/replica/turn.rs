@@ -18,8 +18,8 @@ pub struct CallTurn {
     pub tick: Option<Nanos>,
     /// The learner should take a turn, to ask for new reads.
     pub wakes_learner: bool,
-    /// See [`Replica::is_current`].
-    pub is_current: bool,
+    /// See [`Replica::keeps_up`].
+    pub keeps_up: bool,
 }
 
 impl Replica {
@@ -34,13 +34,13 @@ impl Replica {
         learner: &mut Learner,
     ) -> CallTurn {
         let tick = calls.brief(now, briefing, learner.session(learner.id()));
-        let is_current = self.is_current(learner);
-        if is_current {
+        if self.is_current(learner) {
             calls.complete_reads(now, learner);
         } else if self.is_following() && self.failures.is_behind() {
-            calls.complete_reads_below(self.failures.readable_until(), now, learner);
+            let session = self.failures.applied_session(learner.session(learner.id()));
+            calls.complete_reads_below(self.failures.readable_until(), now, &session);
         }
-        CallTurn { tick, wakes_learner: calls.request_reads(learner), is_current }
+        CallTurn { tick, wakes_learner: calls.request_reads(learner), keeps_up: self.keeps_up(learner) }
     }
 
     /// Lets the calls advance, and submits the queued ones. Returns whether the client should take a turn.
@@ -55,7 +55,7 @@ impl Replica {
         client: &mut Client,
         now: &dyn Fn() -> Nanos,
     ) -> bool {
-        if turn.is_current {
+        if turn.keeps_up {
             self.advance(calls, latest, client);
         }
         if self.failures.set_session(client.certain_session()) {

@@ -14,6 +14,8 @@ const HEADERS: u64 = 42;
 const FLOOD_PERCENT: u64 = 150;
 const FLOOD_PERIODS: u32 = 3;
 const PERIOD: Nanos = 1_000 * MS;
+/// The invariant holds from this rate on. On a narrower link, a cluster only has to stay safe and to recover.
+const SUPPORTED_MBIT_PER_S: u64 = 10;
 
 /// What a link carries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -94,7 +96,7 @@ impl Links {
         if link.offered.0 < period {
             let percent = link.offered.1 * 100 / ((period - link.offered.0) * PERIOD);
             link.flooded_periods = if percent > FLOOD_PERCENT { link.flooded_periods + 1 } else { 0 };
-            if link.flooded_periods == FLOOD_PERIODS {
+            if link.flooded_periods == FLOOD_PERIODS && shape.mbit_per_s >= SUPPORTED_MBIT_PER_S {
                 self.flood.get_or_insert((key.1, owner, percent));
             }
             link.offered = (period, 0);

@@ -17,6 +17,7 @@ use core::ops::Deref;
 use core::time::Duration;
 use paxos_core::driver::{Driver, ReceiveBuffers};
 use paxos_core::hearing::Hearing;
+use paxos_core::journal::Append;
 use paxos_core::limits::PACKET_COST;
 use paxos_core::node::{DiskJob, HostedRole, Node};
 use paxos_core::protocol::acceptor::Acceptor;
@@ -58,6 +59,8 @@ pub struct ProcessIo {
     /// In the order of [`Role::GROUPS`].
     roles: [Option<Box<RoleState>>; 4],
     pub job: Option<PendingJob>,
+    /// In the order of their frames.
+    pub appends: Vec<PendingAppend>,
     /// The crash that has begun with the last turn of this role.
     pub doom: Option<(Role, Crash)>,
     /// Nothing leaves the process.
@@ -72,14 +75,24 @@ pub struct ProcessIo {
 pub struct PendingJob {
     pub job: DiskJob<Disk>,
     pub has_run: bool,
-    /// Its frame has batches.
-    pub has_accepted: bool,
     /// When a quick disk would have done it.
     pub begun: Nanos,
     /// When the disk has done it, and from then on when the node hears of that.
     pub due: Nanos,
     /// The time between the two.
     pub return_time: Nanos,
+}
+
+/// A write that may overlap others.
+pub struct PendingAppend {
+    pub append: Append,
+    /// When a quick disk would have done it.
+    pub begun: Nanos,
+    /// When the disk has done it, and from then on when the node hears of that.
+    pub due: Nanos,
+    /// The time between the two.
+    pub return_time: Nanos,
+    pub result: Option<std::io::Result<()>>,
 }
 
 /// What the world keeps for one start of one role.
@@ -117,8 +130,6 @@ pub struct RoleState {
     pub admitted: Option<MembershipOrigin>,
     /// The checker knows it as a new member, but has yet to look at what it holds.
     pub is_unaudited: bool,
-    /// An acceptor has batches in its open frame.
-    pub has_accepted: bool,
     /// A proposer: the ballot of its last phase 1a.
     pub campaign: Ballot,
     pub evidence: Evidence,
@@ -264,7 +275,7 @@ impl Process {
     pub fn next_turn(&self) -> Option<Nanos> {
         let states = || self.io.roles.iter().flatten();
         let has_unread = states().any(|state| state.sockets.iter().any(|socket| !socket.inbox.is_empty()));
-        let job = self.io.job.as_ref().map(|pending| pending.due);
+        let job = self.io.disk_due();
         let input = states().find_map(|state| state.feed.as_ref().filter(|_| !state.leaves)?.due);
         // A replica does nothing else while it applies values.
         let application = states().find_map(|state| state.consumes_at);
@@ -276,7 +287,26 @@ impl Process {
 
 impl ProcessIo {
     pub fn on(host: Host) -> ProcessIo {
-        ProcessIo { roles: Default::default(), job: None, doom: None, is_muted: false, verdict: Ok(()), host }
+        ProcessIo {
+            roles: Default::default(),
+            job: None,
+            appends: Vec::new(),
+            doom: None,
+            is_muted: false,
+            verdict: Ok(()),
+            host,
+        }
+    }
+
+    /// When the disk next does something, if it has any work.
+    pub fn disk_due(&self) -> Option<Nanos> {
+        self.job.iter().map(|job| job.due).chain(self.appends.iter().map(|append| append.due)).min()
+    }
+
+    /// Whether a write has failed, and the node has yet to hear of that.
+    pub fn has_failed_write(&self) -> bool {
+        self.job.as_ref().is_some_and(|pending| pending.job.has_failed())
+            || self.appends.iter().any(|pending| matches!(pending.result, Some(Err(_))))
     }
 
     pub fn role(&self, role: Role) -> Option<&RoleState> {
@@ -333,7 +363,6 @@ impl RoleState {
             is_unchecked: false,
             admitted: None,
             is_unaudited: false,
-            has_accepted: false,
             campaign: Ballot::ZERO,
             evidence: Evidence::new(&setup.acceptors),
             contacts: Contacts::default(),

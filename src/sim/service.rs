@@ -5,6 +5,7 @@
 
 pub(crate) mod callers;
 pub(crate) mod directory;
+pub(crate) mod events;
 pub(crate) mod failing;
 pub(crate) mod model;
 pub(crate) mod probe;

@@ -1,5 +1,6 @@
 //! One world: processes, the network between them, and the checker that watches both.
 
+mod appends;
 pub(crate) mod archive;
 mod backup;
 mod carry;

@@ -1,12 +1,14 @@
 //! Listens to the proposers' group, where every process reports its status.
 //!
 //! The other groups carry the values: listening there would cost a loaded host as much as a learner
-//! does. A listener sends nothing, with two exceptions. In a cluster with a key it asks each process
-//! whether it runs now, see [`Guard`]. And in a unicast group it says that it is there, see [`Roster`].
+//! does. A listener sends little. In a cluster with a key it asks each process whether it runs now, see
+//! [`Guard`]. In a unicast group it says that it is there, see [`Roster`]. And a tool that wants one verdict
+//! asks for the reports, see [`Inquiry`].
 
 use super::census::Census;
 use super::crowd::Crowd;
 use super::hosts;
+use super::inquiry::Inquiry;
 use crate::interrupt::{self, is_interrupted};
 use paxos_admin::health::cluster::{ClusterView, HeardPacket, LocalFacts, ViewConf};
 use paxos_core::driver::guard::Guard;
@@ -179,6 +181,9 @@ impl GroupReceiver {
     }
 }
 
+/// Says whether a tool has found in a view what it hopes for.
+pub type Judgement<'a> = &'a dyn Fn(&ClusterView, Nanos) -> bool;
+
 /// Listens to the status of all processes.
 pub struct StatusListener {
     pub(super) receiver: GroupReceiver,
@@ -243,12 +248,48 @@ impl StatusListener {
     /// Listens for this time, or until a signal ends the tool. If reports are still unread then, or
     /// those of a crowd are incomplete, it takes up to as long again for them.
     pub fn listen_for(&mut self, time: Duration) -> Result<(), String> {
+        self.listen_or_ask(time, None)
+    }
+
+    /// Listens for the warm-up, unless the answers to its questions satisfy `is_well` sooner.
+    pub fn examine(&mut self, is_well: Judgement<'_>) -> Result<(), String> {
+        self.listen_or_ask(self.cluster.warm_up(), Some(is_well))
+    }
+
+    /// Asks all processes for their status, and waits briefly, at most for `wait`. Returns whether all have
+    /// answered and satisfy `is_well`. The view then has these answers. Otherwise it has only periodic reports.
+    pub fn ask(&mut self, wait: Duration, is_well: Judgement<'_>) -> Result<bool, String> {
+        let end = self.now() + nanos(wait.min(ASKING_MAX).min(self.cluster.conf.period));
+        let mut inquiry = Inquiry::new(self.cluster.for_answers(self.now()));
+        while self.now() < end && !is_interrupted() {
+            let next = inquiry.ask(self.now(), &mut self.receiver.outbox);
+            self.receiver.send();
+            let pause = Duration::from_nanos(next.min(end).saturating_sub(self.now()));
+            self.receiver.receive(pause, None, |heard| {
+                self.cluster.packet(heard);
+                inquiry.on_packet(heard);
+            })?;
+            let now = self.now();
+            if inquiry.cluster.is_answered(now) && is_well(&inquiry.cluster, now) {
+                self.cluster = inquiry.cluster;
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn listen_or_ask(&mut self, time: Duration, is_well: Option<Judgement<'_>>) -> Result<(), String> {
         let mut census = Census::default();
         let given_up = self.now() + nanos(NAMES_WAIT);
         while self.receiver.endpoints.lookup.is_starting() && self.now() < given_up && !is_interrupted() {
             self.take_census(&mut census, given_up)?;
         }
         let end = self.now() + nanos(time);
+        if let Some(is_well) = is_well
+            && self.ask(time, is_well)?
+        {
+            return Ok(());
+        }
         while self.now() < end && !is_interrupted() {
             self.take_census(&mut census, end)?;
         }
@@ -305,6 +346,8 @@ pub fn outbox(conf: &Conf, layout: Layout, me: ProcessId) -> Result<(Outbox, Opt
 
 /// How often to check whether to stop.
 const PAUSE: Duration = Duration::from_millis(100);
+/// How long to ask. A healthy cluster needs up to five rounds of questions, and a busy one a few more.
+const ASKING_MAX: Duration = Duration::from_millis(800);
 /// How long to read in one go. On a starved host the socket of a large cluster is never empty, and the
 /// caller must still keep its deadline, greet the servers and answer scrapers.
 const READING_MAX: Duration = Duration::from_millis(100);

@@ -8,7 +8,7 @@ pub(crate) mod level6;
 
 use crate::kinds::{View, fixed};
 use crate::layout::{Declared, Struct, record};
-use crate::{Body, FixedBody, Hold, Packet, PositionField, Refusal, level};
+use crate::{Body, FixedBody, Hold, Packet, PositionField, ProcessId, Refusal, level};
 use core::fmt;
 use zerocopy::byteorder::big_endian::{U16, U64};
 use zerocopy::{FromBytes, IntoBytes};
@@ -107,6 +107,15 @@ record! {
     }
 }
 
+record! {
+    /// In the status of a proposer: which processes have reported lately. It is missing while the proposer
+    /// cannot tell, or hears strangers.
+    pub struct RollDigest: 8 bytes {
+        /// The sum of XXH3-64 over the role, id and incarnation of each, the proposer included.
+        pub digest: U64 as Hex,
+    }
+}
+
 /// Declares each extension once, with its tag.
 macro_rules! extensions {
     ($($field:ident: $type:ident = $tag:literal,)+) => {
@@ -161,6 +170,7 @@ extensions! {
     only_copy: OnlyCopy = 6,
     running_code: RunningCode = 7,
     held_back: HeldBack = 8,
+    roll: RollDigest = 9,
 }
 
 const MALFORMED: Refusal = Refusal::Field("a malformed extension");
@@ -218,6 +228,19 @@ impl FailureReport {
     }
 }
 
+impl RollDigest {
+    /// The digest of these processes, in any order.
+    pub fn of(processes: impl Iterator<Item = ProcessId>) -> RollDigest {
+        let hash = |ProcessId { role, id, incarnation }| {
+            let mut bytes = [role as u8; 11];
+            bytes[1..3].copy_from_slice(&id.to_be_bytes());
+            bytes[3..].copy_from_slice(&incarnation.to_be_bytes());
+            twox_hash::XxHash3_64::oneshot(&bytes)
+        };
+        RollDigest { digest: processes.map(hash).fold(0, u64::wrapping_add).into() }
+    }
+}
+
 /// Takes the next extension from the front of a tail. Returns its tag and its bytes.
 #[doc(hidden)]
 pub fn split_extension<'a>(bytes: &mut &'a [u8]) -> Option<(u8, &'a [u8])> {
@@ -246,6 +269,7 @@ impl fmt::Display for Extensions {
             log_level,
             only_copy,
             running_code,
+            roll,
             ..
         } = self;
         if let Some(rate) = path_rate.filter(|rate| rate.bytes_per_second > 0) {
@@ -273,6 +297,9 @@ impl fmt::Display for Extensions {
         }
         if let Some(RunningCode { session, hash }) = running_code {
             write!(f, " session {session} runs code {:016x}", hash.get())?;
+        }
+        if let Some(RollDigest { digest }) = roll {
+            write!(f, " roll {:016x}", digest.get())?;
         }
         if let Some(hold) = self.hold() {
             write!(f, " ({hold})")?;

@@ -61,7 +61,7 @@ pub use control::{CONTROL, Control, is_control, piece_marker};
 pub use extensions::split_extension;
 pub use extensions::{
     Extensible, ExtensionHeader, Extensions, FailedTask, FailureReport, HeldBack, LogLevel, OnlyCopy,
-    PathRate, RunningCode, WholeDigest,
+    PathRate, RollDigest, RunningCode, WholeDigest,
 };
 pub use header::{
     HEADER_LEN, Header, MAGIC, ProcessId, Role, TRAILER_LEN, VERSION, checksum, sequence_field, tag,

@@ -37,6 +37,8 @@ COLD = Figure("calls/s", True, "the first second of 4,096 callers, 1024 B")
 SMALL = Shape("Tasks", 1, 64), Shape("Threads", 32, 64), Shape("Tasks", 256, 64)
 # The heavy shapes come last, because the disk stays slow for a moment after them.
 ALL = *SMALL, Shape("Rate", 10_000, 1024), Shape("Tasks", 256, 1024), WARM_UP
+CLOUD = *SMALL[1:], Shape("Rate", 3_000, 64), *ALL[-2:]
+FIVE = (Shape("Tasks", 1024, 1024),)
 MOST_SUBSCRIBERS, DISTURBANCES = 64, (", 1 % loss", ", a late joiner", ", a paused reader")
 
 
@@ -97,6 +99,9 @@ REST = [Figure(unit, False) for unit in ("MiB", "% of a core")]
 PEER_LOADS = [
     service("disk", "a typed service on three hosts, which share the real disk", 5, 5, ALL),
     service("simulated", "the same with syncs of 1 ms, and a round trip of 0.2 ms", 5, 5, ALL),
+    service("cloud", "the same with syncs of 3 ms, 125 MB/s, and a round trip of 0.5 ms", 1, 11, CLOUD),
+    service("overlap", "the same as service-cloud, while the syncs of OmniPaxos overlap too", 1, 5, CLOUD),
+    service("five", "five hosts on links of 1 Gbit/s, with syncs of 1 ms", 1, 11, FIVE),
     service("spin", "the same as service-disk, with `--spin 300us`", 0.4, 11, SMALL),
     machine("volatile", "a state machine on loopback", "volatile leader", 0.2, *COUNTS, plot="calls.svg"),
     machine("durable", "the same with a disk", "durable leader", 0.2, *COUNTS, plot="calls.svg"),

@@ -10,7 +10,7 @@ import threading
 import time
 from collections.abc import Iterator, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster import BaseCluster, Waiter
 from lab import TIMEOUT, Lab, sh
@@ -25,13 +25,31 @@ from .schedule import Round, Site, Steps, in_steps
 # With the defaults, a short run would only measure fresh memory, and never trim. A smaller `keep` would
 # shorten the batches of the defaults. TCP has the same MTU.
 SHORT_LOG = {"keep": "140MiB", "cache": "16MiB", "mtu": "1500"}
-SYNC, BYTES_PER_SECOND, ONE_WAY_MICROS = 0.001, 250e6, 100  # The simulated disks, and their network.
 SPIN, SLOW_SYNC = 0.0003, 0.02
+
+
+class Model(NamedTuple):
+    """The simulated disk of each member, and the delay between them. With 0, a bridge joins them."""
+
+    sync: float
+    bytes_per_second: float
+    one_way_micros: int
+
+
+CLOUD = Model(0.003, 125e6, 250)
+MODELS = {
+    "simulated": Model(0.001, 250e6, 100),
+    "cloud": CLOUD,
+    "overlap": CLOUD,
+    "five": Model(0.001, 250e6, 0),
+}
+# So many syncs of OmniPaxos overlap in the variant `overlap`.
+LANES = 12
 
 
 def service(_: contextlib.ExitStack, site: Site, load: PeerLoad, variant: str) -> Round:
     def measure(build: Build) -> Steps:
-        with on_hosts(site, build, variant) as members:
+        with on_hosts(site, build, variant, 5 if variant == "five" else 3) as members:
             yield [warm_up(members, WARM_UP.style, load)]
             for shape in load.shapes:
                 outcome = members.measure(members.call, calls(shape, load.seconds))
@@ -169,20 +187,27 @@ def on_loopback(site: Site, build: Build, is_durable: bool, *variables: str) -> 
 @contextlib.contextmanager
 def on_hosts(site: Site, build: Build, variant: str, count: int = 3) -> Iterator[Members]:
     """A cluster as it runs in production: durable, authenticated and typed, with a host for each member."""
-    is_simulated = variant == "simulated"
-    with tempfile.TemporaryDirectory(dir=site.memory if is_simulated else site.disk) as path, Lab() as lab:
-        setup = {"directory": path, "is_durable": True, "port": next(ports), "has_hosts": True}
-        if is_simulated:
+    model = MODELS.get(variant)
+    with tempfile.TemporaryDirectory(dir=site.memory if model else site.disk) as path, Lab() as lab:
+        setup = {"directory": path, "members": count, "is_durable": True, "has_hosts": True}
+        setup["port"] = next(ports)
+        if model:
             probe = ["dd", "if=/dev/zero", f"of={path}/probe", "bs=4096", "count=1", "oflag=direct"]
             if subprocess.run(probe, capture_output=True).returncode:
                 raise Failure("a simulated disk needs direct writes to /dev/shm, which Linux has since 6.6")
-            setup["disk"] = {"latency": duration(SYNC), "bytes_per_second": BYTES_PER_SECOND}
-            route(lab, count)
+            setup["disk"] = {"latency": duration(model.sync), "bytes_per_second": model.bytes_per_second}
+        if model and model.one_way_micros:
+            route(lab, count, model.one_way_micros)
         else:
             sh("sysctl -qew net.bridge.bridge-nf-call-iptables=0")
             plug(lab, count)
         if variant == "spin":
             setup["spin"] = duration(SPIN)
+        elif variant == "overlap":
+            setup["lanes"] = LANES
+        elif variant == "five":
+            for host in lab.hosts:
+                host.sh("tc qdisc add dev eth0 root tbf rate 1gbit burst 72kb limit 4mb")
         if build.system == "ours":
             init = [build.programs / "paxos", "init", *(host.v4 for host in lab.hosts)]
             lab.execute(["env", "-C", path, *init])
@@ -193,9 +218,9 @@ def on_hosts(site: Site, build: Build, variant: str, count: int = 3) -> Iterator
         yield Members(lab, [[*host.enter, *env, *member(build, host.number, setup)] for host in lab.hosts])
 
 
-def route(lab: Lab, count: int) -> None:
+def route(lab: Lab, count: int, micros: int) -> None:
     hosts = [lab.host() for _ in range(count)]
-    router = lab.spawn("router", [PEER_PROGRAMS / "router", ONE_WAY_MICROS, *(host.port for host in hosts)])
+    router = lab.spawn("router", [PEER_PROGRAMS / "router", micros, *(host.port for host in hosts)])
     router.logs("ready", router.out)
     for host in hosts:
         sh(f"ip link set {host.port} netns {host.holder.pid} name eth0")

@@ -57,7 +57,7 @@ done
 cc -std=c11 -Wall -Wextra -Werror -g -fsanitize=address,undefined -fno-sanitize-recover=all "$suite/processes/bindings/whole_api.c" \
     "${flags[@]}" -o whole_api
 readelf -d whole_api | grep -qF '[libpaxos.so.1]' || problem "the library lacks its SONAME"
-timeout 120 ./whole_api 2>>logs/whole_api.log || problem "whole_api.c failed; see logs/whole_api.log"
+timeout 120 ./whole_api 2>>logs/whole_api.log || fail "whole_api.c failed: $(tail -n 1 logs/whole_api.log)"
 
 start_acceptors 1 2 3
 start_proposers 1

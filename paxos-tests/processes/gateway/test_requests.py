@@ -10,7 +10,7 @@ import ssl
 import subprocess
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing
+from contextlib import ExitStack, closing
 from itertools import islice
 
 from gateways import LONG, Cluster, is_ready, remote, request, until
@@ -49,6 +49,25 @@ def send(port, path, body=None, headers=()):
 
 
 class Values(unittest.TestCase):
+    def test_posts_that_arrive_together_are_decided_together(self):
+        def count_instances():
+            with ExitStack() as stack:
+                posts = [stack.enter_context(send(far, "/v1/values", b"connect")) for _ in range(16)]
+                for connection in posts:
+                    connection.getresponse().read()
+                cluster.processes[2].send_signal(signal.SIGSTOP)
+                try:
+                    for connection in posts:
+                        connection.request("POST", "/v1/values", b"together")
+                finally:
+                    cluster.processes[2].send_signal(signal.SIGCONT)
+                positions = [json.load(connection.getresponse())["positions"][0] for connection in posts]
+            self.assertEqual(len(set(positions)), len(posts))
+            return len({position.split(".")[1] for position in positions})
+
+        # A timer of the gateway's client may send the first ones early.
+        self.assertIn(1, (count_instances() for _ in range(10)))
+
     def test_any_bytes_come_back_as_the_learner_prints_them(self):
         values = [b"", b"two\nlines\r\n", bytes(range(256)), "\u2028é".encode(), b"\0" * (1 << 20)]
         positions = [request(near, "/v1/values", value).json()["positions"][0] for value in values]

@@ -28,7 +28,7 @@ class Scenario(NamedTuple):
 
 def parse(text: str) -> Iterator[Scenario]:
     for paragraph in text.split("\n\n"):
-        if found := re.search(r"(?ms)^seed (\d+): (.*)", paragraph):
+        if found := re.search(r"(?ms)^seed (\d+):\s(.*)", paragraph):
             for bug in re.findall(r"\(`([a-z0-9-]+)`\)", paragraph):
                 yield Scenario(bug, found[1], " ".join(found[2].split()))
 

@@ -44,7 +44,7 @@ pub mod embed {
     pub use value::{Ticket, Value};
 
     use crate::stand_ins::typed::{self, Judgement, Recorded, Shape};
-    use crate::stand_ins::{Config, transfer};
+    use crate::stand_ins::{Config, event_directory::EventDirectory, transfer};
     use crate::sync::{self, lock, spawn};
     use paxos_core::protocol::safety::value_list::Position;
     use paxos_replica::Timers;

@@ -76,6 +76,48 @@ pub mod answer_file {
     }
 }
 
+pub mod event_directory {
+    use paxos_replica::events::EventStorage;
+    use std::io;
+
+    #[derive(Clone)]
+    pub struct EventDirectory;
+
+    impl EventDirectory {
+        pub fn of_replica(_: impl Sized) -> io::Result<EventDirectory> {
+            Ok(EventDirectory)
+        }
+
+        pub fn sync(&self, _: &[String]) {}
+    }
+
+    impl EventStorage for EventDirectory {
+        fn list(&self) -> io::Result<Vec<(String, u64)>> {
+            Ok(Vec::new())
+        }
+
+        fn write(&self, _: &str, _: &[u8]) -> io::Result<()> {
+            unreachable!("there is no event")
+        }
+
+        fn read_exact(&self, _: &str, _: u64, _: &mut [u8]) -> io::Result<()> {
+            unreachable!("there is no event")
+        }
+
+        fn rename(&self, _: &str, _: &str) -> io::Result<()> {
+            unreachable!("there is no event")
+        }
+
+        fn remove(&self, _: &str) -> io::Result<()> {
+            unreachable!("there is no event")
+        }
+
+        fn room(&self) -> io::Result<u64> {
+            Ok(u64::MAX)
+        }
+    }
+}
+
 pub mod peers {
     use super::transfer::{Download, SharedSecrets};
     use crate::embed::Failure;

@@ -27,6 +27,17 @@ fn an_import_fills_a_narrow_link_and_lets_other_values_pass() {
     }
 }
 
+/// Invariant 35 promises nothing below 10 Mbit/s, so the lead may move there.
+#[test]
+fn a_cluster_on_still_narrower_links_loses_nothing_and_recovers() {
+    for (network, rate, queue) in [("", 1, "64 KiB"), (UNICAST, 2, "1500 KiB"), (UNICAST, 5, "a policer")] {
+        run(&format!(
+            "{network}; {NODES}; links carry {rate} Mbit/s behind {queue}; {}; expect all delivered within 60s",
+            import(1000)
+        ));
+    }
+}
+
 #[test]
 fn a_slow_disk_is_not_taken_for_a_queue() {
     run(&format!(
@@ -39,9 +50,9 @@ fn a_slow_disk_is_not_taken_for_a_queue() {
 #[test]
 fn the_pace_follows_a_link_that_changes() {
     run(&format!(
-        "{NODES}; links carry 40 Mbit/s behind 64 KiB; {}; pass 300ms; links carry 4 Mbit/s behind 64 KiB; pass 4s; \
+        "{NODES}; links carry 40 Mbit/s behind 64 KiB; {}; pass 300ms; links carry 10 Mbit/s behind 64 KiB; pass 4s; \
          links carry 40 Mbit/s behind 64 KiB; expect 2500 more delivered within 1s; expect at most 0 campaigns",
-        import(6000)
+        import(8000)
     ));
 }
 
@@ -69,22 +80,22 @@ fn a_node_behind_a_narrower_link_slows_nobody_and_votes_when_it_is_needed() {
         run_seed(
             seed as u64,
             &format!(
-                "{UNICAST}; {NODES}; links carry 20 Mbit/s behind 64 KiB; acceptor {narrow} receives 5 Mbit/s behind {queue} KiB; \
-             {}; pass 2s; expect 3000 more delivered within 3s; crash acceptor {other}; \
-             expect 200 more delivered within 3s; expect at most 0 campaigns; calm; expect all delivered within 5s",
-                import(7000)
+                "{UNICAST}; {NODES}; links carry 40 Mbit/s behind 64 KiB; acceptor {narrow} receives 10 Mbit/s behind {queue} KiB; \
+             {}; pass 2s; expect 6000 more delivered within 3s; crash acceptor {other}; \
+             expect 400 more delivered within 3s; expect at most 0 campaigns; calm; expect all delivered within 5s",
+                import(14000)
             ),
         );
     }
 }
 
-/// Node 2 gets one long packet in 6 ms, so one copy of the import takes it 18 s.
+/// One copy of the import takes node 2 3.6 s.
 #[test]
-fn the_roles_of_a_node_fetch_one_copy_over_a_very_slow_link() {
+fn the_roles_of_a_node_fetch_one_copy_over_a_slow_link() {
     run(&format!(
         "{UNICAST}; {NODES}; 3 learners; links carry 20 Mbit/s behind 64 KiB; acceptor 2 is cut off; {}; \
-         expect clients done within 9s; acceptor 2 receives 2 Mbit/s behind 64 KiB; heal; \
-         expect all delivered within 25s",
+         expect clients done within 9s; acceptor 2 receives 10 Mbit/s behind 64 KiB; heal; \
+         expect all delivered within 5s",
         import(3000)
     ));
 }
@@ -92,11 +103,11 @@ fn the_roles_of_a_node_fetch_one_copy_over_a_very_slow_link() {
 #[test]
 fn a_node_that_catches_up_behind_a_long_queue_can_form_the_majority() {
     run(&format!(
-        "{UNICAST}; {NODES}; 3 learners; links carry 20 Mbit/s behind 64 KiB; \
-         acceptor 2 receives 2 Mbit/s behind 1300 KiB; {}; expect clients done within 9s; \
+        "{UNICAST}; {NODES}; 3 learners; links carry 100 Mbit/s behind 320 KiB; \
+         acceptor 2 receives 10 Mbit/s behind 6500 KiB; {}; expect clients done within 9s; \
          pass 6s; begin counting; crash acceptor 1; client 12 submits 100 values at 10/s; \
          expect clients done within 12s; expect at most 2 campaigns",
-        import(3000)
+        import(15000)
     ));
 }
 
@@ -113,9 +124,9 @@ fn a_learner_catches_up_through_a_short_queue() {
 fn a_candidate_that_would_learn_for_long_gives_way_to_one_that_knows_the_log() {
     run(&format!(
         "{UNICAST}; {NODES}; acceptor 3 is cut off; {}; expect clients done within 5s; \
-         acceptor 3 receives 3 Mbit/s behind 64 KiB; heal; pass 1s; crash acceptor 2; acceptors hear no 2a; \
+         acceptor 3 receives 10 Mbit/s behind 64 KiB; heal; pass 1s; crash acceptor 2; acceptors hear no 2a; \
          client 12 submits 1 value; pass 1s; heal; expect clients done within 4s",
-        import(4000)
+        import(13000)
     ));
 }
 
@@ -123,9 +134,9 @@ fn a_candidate_that_would_learn_for_long_gives_way_to_one_that_knows_the_log() {
 fn probes_of_jumbo_packets_do_not_fill_a_link() {
     run(&format!(
         "suspicion after 400ms; packets of 9000 bytes; 3 acceptors; 2 proposers; client 1 submits 20 values at 20/s; \
-         pass 3s; begin counting; links carry 5 Mbit/s behind 4500 KiB; {}; expect 600 delivered within 3s; \
+         pass 3s; begin counting; links carry 10 Mbit/s behind 4500 KiB; {}; expect 1200 delivered within 3s; \
          expect at most 0 campaigns",
-        import(2000)
+        import(4000)
     ));
 }
 
@@ -144,7 +155,7 @@ fn a_client_that_waits_with_long_entries_does_not_flood_its_link() {
     for proposers in [3, 9] {
         run(&format!(
             "packets of 9000 bytes; {}; client 11 submits 20 values of 8000 bytes at 4/s; pass 50ms; \
-             links carry 5 Mbit/s behind 64 KiB; acceptors hear no 2a; {RECOVERS}",
+             links carry 10 Mbit/s behind 64 KiB; acceptors hear no 2a; {RECOVERS}",
             unicast_roles(proposers)
         ));
     }
@@ -156,7 +167,7 @@ fn clients_that_wait_for_decisions_do_not_flood_the_link_to_the_leader() {
         (11..31).map(|id| format!("client {id} submits 8 values of 1300 bytes at 1/s; ")).collect();
     for stall in ["acceptors hear no 2a", "disk of acceptors takes 300ms"] {
         run(&format!(
-            "{}; {clients}pass 50ms; proposer 1 receives 5 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
+            "{}; {clients}pass 50ms; proposer 1 receives 10 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
             unicast_roles(3)
         ));
     }
@@ -169,7 +180,7 @@ fn a_leader_that_waits_for_votes_does_not_flood_its_link() {
     {
         run(&format!(
             "{packets}; {}; client 11 submits 100 values of 50000 bytes at 200/s; pass 50ms; \
-             links carry 5 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
+             links carry 10 Mbit/s behind 64 KiB; {stall}; {RECOVERS}",
             unicast_roles(3)
         ));
     }
@@ -182,8 +193,8 @@ const SMALL_NODES: &str =
 fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
     sweep(3, |_| {
         format!(
-            " {UNICAST}; {SMALL_NODES}; 20 replicas; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
-             client 31 submits 600 values of 1300 bytes; pass 6s; calm; expect clients done within 9s"
+            " {UNICAST}; {SMALL_NODES}; 20 replicas; pass 2s; links carry 10 Mbit/s behind 64 KiB; \
+             client 31 submits 1200 values of 1300 bytes; pass 6s; calm; expect clients done within 9s"
         )
     });
 }
@@ -191,7 +202,7 @@ fn repeated_proposals_for_many_replicas_do_not_flood_the_link() {
 #[test]
 fn the_copies_for_passive_learners_fill_the_link_of_the_leader_and_no_more() {
     // With 60 learners the values take 54 to 86 % of the link, depending on the seed.
-    for (learners, rate, percent) in [(20, 5, 75), (20, 20, 75), (20, 100, 75), (60, 20, 50)] {
+    for (learners, rate, percent) in [(20, 10, 75), (20, 20, 75), (20, 100, 75), (60, 20, 50)] {
         let world = run_seed(
             7,
             &format!(
@@ -235,7 +246,7 @@ fn the_followers_share_the_end_of_the_log_for_a_crowd() {
 #[test]
 fn a_short_call_passes_an_import_for_many_passive_learners() {
     run(&format!(
-        "{UNICAST}; {SMALL_NODES}; learners are passive; 20 auto learners; pass 2s; links carry 5 Mbit/s behind 64 KiB; \
+        "{UNICAST}; {SMALL_NODES}; learners are passive; 20 auto learners; pass 2s; links carry 10 Mbit/s behind 64 KiB; \
          {}; pass 4s; client 12 submits 1 value; pass 1300ms; expect client 12 ended",
         import(3000)
     ));

@@ -80,8 +80,8 @@ fn a_backup_takes_no_state_of_a_canary_before_its_comparison() {
     meets("offer deferred", |_| {
         format!(
             "{}; crash replica 3; {CALLS}; {CHANGE}; hold comparison from learners; \
-             hold all from learner 1 to learner 60; hold all from learner 2 to learner 60; revive replica 3; \
-             pass 100ms; a backup begins; pass 400ms; release; back up; {READY}",
+             hold all from learner 1 to learner 60; hold all from learner 2 to learner 60; a backup begins; \
+             pass 100ms; revive replica 3; pass 500ms; release; back up; {READY}",
             service(0, THREE, 3)
         )
     });

@@ -27,6 +27,13 @@ fn a_round_of_short_calls_takes_one_sync() {
 }
 
 #[test]
+fn on_a_slow_disk_a_round_goes_in_several_parts() {
+    for writes in costs(&format!("{NODES}; disk of acceptors takes 4ms"), 64, 40).writes.values() {
+        assert!((3 * 40..=5 * 40).contains(&writes.len()), "{writes:?}");
+    }
+}
+
+#[test]
 fn a_round_of_long_calls_takes_two_syncs_of_equal_size() {
     // Flow control cuts a half in two unless the hosts grant the receive buffers that a node asks for.
     let cluster = format!("acceptors have 4096 KiB; learners have 4096 KiB; {NODES}");

@@ -1,6 +1,6 @@
 //! Services that share an order, get new versions, and see the clocks step.
 
-use crate::sweep_and;
+use crate::{sweep, sweep_and};
 
 const NODES: &str = "nodes 1 2 3; suspicion after 400ms; leaders propose 16 instances ahead; \
     checkpoints every 8 instances; acceptors keep 30 KiB; 3 durable acceptors; 3 proposers";
@@ -80,6 +80,29 @@ fn timers_keep_running_when_the_clocks_step_back_and_forth() {
 }
 
 #[test]
+fn calls_reads_and_saves_go_on_while_plain_commands_wait_for_their_time() {
+    let script = |_| {
+        format!(
+            "{NODES}; 3 replicas with timers; {OPENING}; client 12 submits 600 values of 1200 bytes at 100/s; \
+             pass 1s; replicas get 30 calls and reads; expect replicas answer within 3s; \
+             expect clients done within 20s; expect replicas rest within 5s"
+        )
+    };
+    sweep_and(2, script, |world| assert!(world.tally().contains_key("trimmed")));
+}
+
+#[test]
+fn a_migration_ends_the_wait_of_a_plain_command_for_its_time() {
+    sweep(2, |_| {
+        "nodes 1 2 3; 3 durable acceptors; 3 proposers; 1 replica with timers; replicas get 3 calls; \
+         expect replicas answer within 20s; crash replica 1; client 12 submits 5 values; \
+         expect clients done within 20s; the cluster moves; pass 3s; revive replica 1; \
+         expect the cluster moved within 60s"
+            .into()
+    });
+}
+
+#[test]
 fn idle_replicas_write_nothing_however_little_the_acceptors_keep() {
     let script = |_| {
         let nodes = NODES.replace("30 KiB", "0 KiB");
@@ -136,4 +159,24 @@ fn a_new_replica_applies_its_own_first_calls_instead_of_fetching_them() {
         assert!(world.tally().contains_key("replied"));
         assert!(!world.tally().contains_key("fetched"));
     });
+}
+
+/// Replica 2 fetches a state, and saves it before it has reached the last checkpoint. No later value prompts a save.
+#[test]
+fn a_replica_whose_first_save_comes_too_early_saves_again() {
+    crate::run_seed(
+        1_810_000_000_404,
+        "within what is claimed; there is no multicast; nodes 1 2 3; suspicion after 400ms; packets of 9188 \
+         bytes; packets are sealed; leaders propose 16 instances ahead; timers late by 1ms; proposers have \
+         216 KiB; checkpoints every 4 instances; acceptors hold 0 KiB; 3 durable acceptors; 1 proposers; \
+         clock of acceptor 2 is 225s fast; 3 replicas with timers; expect acceptors whole within 60s; client \
+         11 submits 1 value; expect clients done within 60s; expect replicas answer within 60s; replicas get \
+         3 calls; client 12 submits 1 value; replicas get 5 calls and reads; crash proposer 1; wait 233557us; \
+         replicas get 1 calls and reads; replicas save; pass 20ms; cut the power of replica 2; restart \
+         replica 2 with an empty disk; wait 24953us; cut the power of acceptor 3; restart replica 1; pass \
+         800ms; calm; revive acceptor 1; revive acceptor 2; revive acceptor 3; revive proposer 1; revive \
+         proposer 2; revive proposer 3; revive learner 1; revive learner 2; revive learner 3; expect \
+         acceptors whole within 60s; expect all delivered within 5200ms; expect everybody caught up within \
+         5200ms; expect replicas answer within 60s",
+    );
 }

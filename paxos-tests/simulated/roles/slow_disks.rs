@@ -2,6 +2,7 @@
 
 use crate::members::{NETWORKS, QUICK, THREE};
 use crate::{run, run_seed};
+use paxos_sim::World;
 
 const LAYOUTS: [&str; 2] = ["", "nodes 1 2 3;"];
 
@@ -92,4 +93,44 @@ fn a_disk_that_hangs_is_found_and_its_node_is_no_spare() {
          expect status finds no-majority; follow the advice; expect all delivered within 9s",
         settled(LAYOUTS[1])
     ));
+}
+
+/// The stream is so dense that a value arrives during each sync of 3 ms.
+const STREAM: &str = "submits 600 values at 2000/s";
+
+fn count(world: &World, event: &str) -> u64 {
+    world.tally().get(event).copied().unwrap_or(0)
+}
+
+#[test]
+fn writes_overlap_only_at_level_7_and_only_while_the_disk_is_slow() {
+    let overlaps = |level: u8, syncs: &[u64]| {
+        let mut script = format!("programs have level {level}; {}", settled("nodes 1 2 3;"));
+        for (client, sync) in (10..).zip(syncs) {
+            script += &format!(
+                "; disk of acceptors takes {sync}ms; client {client} {STREAM}; expect all delivered within 2s"
+            );
+        }
+        count(&run(&script), "writes overlap")
+    };
+    assert_eq!(overlaps(6, &[3]), 0);
+    let (slow, quick_again) = (overlaps(7, &[3]), overlaps(7, &[3, 0]));
+    assert!(slow > 300 && quick_again < slow + 30, "{slow}, {quick_again}");
+    assert!(overlaps(7, &[3, 0, 3]) > quick_again + 300);
+}
+
+#[test]
+fn power_cuts_among_overlapping_writes_lose_no_vote_and_pass_for_no_damage() {
+    for layout in LAYOUTS {
+        let mut script = format!("{}; disk of acceptors takes 3ms", settled(layout));
+        for client in 10..20 {
+            let how = if client % 2 == 0 { "cut the power of" } else { "crash" };
+            script += &format!(
+                "; client {client} {STREAM}; pass 200ms; {how} acceptors; revive acceptor 1; revive acceptor 2; \
+                 revive acceptor 3; expect clients done within 9s"
+            );
+        }
+        let world = run(&script);
+        assert!(count(&world, "write overtaken") > 0 && count(&world, "frame behind a gap") > 0);
+    }
 }

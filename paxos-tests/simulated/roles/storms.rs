@@ -39,7 +39,7 @@ fn a_service_keeps_its_state_through_its_life_cycle() {
     let coverage =
         explore(100, Scope { has_nodes: None, has_replicas: Some(true), ..Scope::default() }, "--service");
     reaches(&coverage, &["trimmed", "fetched", "save failed", "retried", "tick", "batch committed"]);
-    reaches(&coverage, &["migrated", "recovered", "restored"]);
+    reaches(&coverage, &["migrated", "recovered", "restored", "event read from a file"]);
     reaches(&coverage, &["segment reused", "reused segment torn", "reused segment damaged"]);
 }
 

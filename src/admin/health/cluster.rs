@@ -4,6 +4,7 @@
 //! that may both be right. A process lags behind what another one had *before* it reported, and
 //! digests of the log are compared at equal instances only.
 
+mod answers;
 mod members;
 mod nodes;
 mod queries;
@@ -25,6 +26,7 @@ use alloc::collections::{BTreeMap, VecDeque};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
+use answers::Answers;
 use core::net::{IpAddr, SocketAddr};
 use core::time::Duration;
 pub use nodes::{LocalFacts, ObservedNode, address_text};
@@ -68,6 +70,7 @@ pub struct ViewConf {
 }
 
 /// A packet that a listener has heard.
+#[derive(Clone, Copy)]
 pub struct HeardPacket<'a> {
     pub at: Nanos,
     pub from: SocketAddr,
@@ -84,6 +87,7 @@ pub struct ClusterView {
     pub hosts: BTreeMap<IpAddr, String>,
     pub local: LocalFacts,
     pub since: Nanos,
+    answers: Answers,
     /// The newest member list. Its voters have replaced the acceptors of `conf`.
     pub members: Option<wire::MemberList>,
     /// The ids of the nodes that have left, and when.
@@ -130,6 +134,7 @@ impl ClusterView {
             hosts: BTreeMap::new(),
             local: LocalFacts::default(),
             since: now,
+            answers: Answers::Ignored,
             members: None,
             departed: Vec::new(),
             observed: BTreeMap::new(),
@@ -198,8 +203,9 @@ impl ClusterView {
                 replica.hold = known.hold.filter(|_| report.is_ready == 0);
             }
             process.replica = Some(replica);
+            let is_counted = u32::from(!process.is_answering_others);
             process.unready_reports =
-                if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(1) };
+                if report.is_ready == 1 { 0 } else { process.unready_reports.saturating_add(is_counted) };
         }
         if let Body::ServiceReport(report, _) = packet.body
             && let Some(process) = self.observed.get_mut(&(role, id, incarnation))
@@ -246,14 +252,25 @@ impl ClusterView {
                 .insert(id, ObservedPulse { at: now, since, sender, address: from, health: *health, reason });
         }
         if let Body::ProcessStatus(status, _) = packet.body {
+            let is_for_others = status.is(state::ANSWER) && self.answers == Answers::Ignored;
+            if let Some(process) = self.observed.get_mut(&(role, id, incarnation)) {
+                process.is_answering_others = is_for_others;
+            }
+            if is_for_others {
+                return;
+            }
             let lag = self.lag(packet.sender.role, log, status);
             let extensions = packet.extensions();
             let path_rate = extensions.path_rate.map_or(0, |rate| rate.bytes_per_second.get());
             let stray_value = extensions.only_copy.map(|only| only.first.get());
             let failed_task = extensions.failed_task.and_then(wire::status::LearnerTask::of);
+            // The mark of an answer is no state of its sender.
+            let status = ProcessStatus { state: (status.state.get() & !state::ANSWER).into(), ..*status };
+            let roll = extensions.roll.map(|roll| roll.digest.get());
             let report =
-                StatusReport { at: now, status: *status, path_rate, failed_task, stray_value, log, lag, key };
+                StatusReport { at: now, status, path_rate, failed_task, stray_value, roll, log, lag, key };
             self.report(from, packet.sender, report);
+            self.check_rolls(now);
         }
     }
 
@@ -304,6 +321,7 @@ impl ClusterView {
                     history,
                     replica: None,
                     unready_reports: 0,
+                    is_answering_others: false,
                     key_list: None,
                     black_holes: (now, Vec::new()),
                     seat: None,

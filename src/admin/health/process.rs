@@ -35,6 +35,8 @@ pub struct StatusReport {
     pub failed_task: Option<wire::status::LearnerTask>,
     /// The instance of a value that keeps an acceptor from trimming the log of a service.
     pub stray_value: Option<u64>,
+    /// A proposer's digest of the processes that have reported lately.
+    pub roll: Option<u64>,
     /// The log that the sender belongs to; 0 while it knows none.
     pub log: u32,
     /// Decided instances that the sender lacked, as far as it or an earlier report of another
@@ -59,6 +61,8 @@ pub struct ObservedProcess {
     pub replica: Option<ObservedReplica>,
     /// How many reports of its replica in a row have said that it is not ready.
     pub unready_reports: u32,
+    /// Its latest status has answered another watcher, and so do the details that follow it.
+    pub is_answering_others: bool,
     /// The last list of its keys, and when that came.
     pub key_list: Option<(Nanos, Vec<HeldKey>)>,
     /// When it last named servers that get only its short packets, and these servers.

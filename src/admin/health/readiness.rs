@@ -61,7 +61,7 @@ pub fn readiness(cluster: &ClusterView, id: u16, demand: Demand, now: Nanos) -> 
         return Err(format!("it has waited {} for its disk; check that disk", crate::text::span(lasted)));
     } else if acceptor.is(state::BLIND) {
         return Err("it has lost data and is still fetching it, which takes a leader".into());
-    } else if now < acceptor.since + cluster.period() * 5 / 4 {
+    } else if now < acceptor.since + cluster.period() * 5 / 4 && !cluster.is_answered(now) {
         return Err(
             "the other roles of its node may not have reported yet; wait for two periods of `status`".into(),
         );

@@ -227,6 +227,25 @@ impl Scene {
         }
     }
 
+    /// A watcher asks, and some processes answer a moment later. The proposers have all on their rolls that are
+    /// not silent.
+    pub fn answer(&mut self, answers: impl Fn(Role, u16) -> bool) {
+        self.now += S / 10;
+        let all: Vec<ProcessKey> = self.says.keys().copied().collect();
+        let roll = wire::RollDigest::of(all.iter().map(|&(role, id, incarnation)| ProcessId {
+            role,
+            id,
+            incarnation,
+        }));
+        for key in all.into_iter().filter(|key| answers(key.0, key.1)) {
+            self.change(key, |status| status.up_ms += 100);
+            let mut status = self.says[&key];
+            status.mark(state::ANSWER, true);
+            let roll = (key.0 == Role::Proposer).then_some(roll);
+            self.extended(key, &status, Extensions { roll, ..Extensions::default() });
+        }
+    }
+
     fn send(&mut self, (role, id, incarnation): ProcessKey) {
         let status = self.says[&(role, id, incarnation)];
         let log = self.logs.get(&id).copied().unwrap_or(LOG);

@@ -257,8 +257,13 @@ impl<W: Sink> Backup<W> {
             .wanted
             .iter()
             .any(|service| is_registered(log, *service) || self.need(*service, learner).is_some());
-        // Learners are known only by their heartbeats, and a busy host sends those late.
-        let wait = if is_expected { (suspect + heartbeat).max(REPLICA_WAIT_MIN) } else { heartbeat * 5 / 4 };
+        // Learners are known only by their heartbeats, and a busy host sends those late. A replica that has never
+        // saved is not worth that wait while the log has all its commands.
+        let wait = match is_expected {
+            true => (suspect + heartbeat).max(REPLICA_WAIT_MIN),
+            false if self.is_whole(learner) => 0,
+            false => heartbeat * 5 / 4,
+        };
         self.search = Some(StateSearch::new(is_expected, now + wait));
     }
 
@@ -319,7 +324,7 @@ impl<W: Sink> Backup<W> {
     fn finish(&mut self, learner: &Learner) -> Result<(), BackupError> {
         let (log, mut contents) = (learner.sessions(), self.writer.contents.clone());
         let has_failure = self.search.as_ref().is_some_and(StateSearch::has_failure);
-        let is_whole = self.extent(learner).trimmed_end == Position::START && learner.omitted_log().is_none();
+        let is_whole = self.is_whole(learner);
         let is_judged_by_archiver =
             self.trimmed_end.is_some() && !is_whole && log.level >= level::stored::CONTROLS;
         for &service in self.wanted.iter().filter(|_| !is_judged_by_archiver) {
@@ -349,6 +354,11 @@ impl<W: Sink> Backup<W> {
     fn extent(&self, learner: &Learner) -> Extent {
         let extent = learner.extent();
         Extent { trimmed_end: self.trimmed_end.unwrap_or(extent.trimmed_end), ..extent }
+    }
+
+    /// Whether the backup has the order from its first value on.
+    fn is_whole(&self, learner: &Learner) -> bool {
+        self.extent(learner).trimmed_end == Position::START && learner.omitted_log().is_none()
     }
 
     fn need(&self, service: ServiceName, learner: &Learner) -> Option<Need> {

@@ -143,11 +143,11 @@ impl Client {
         self.submit_with(value, Duration::ZERO)
     }
 
-    fn submit_with(&self, value: &[u8], patience: Duration) -> Result<Ticket, Error> {
+    fn submit_with(&self, value: &[u8], timeout: Duration) -> Result<Ticket, Error> {
         if value.len() > VALUE_MAX {
             return Err(Error::TooLong);
         }
-        self.enter(value.len(), patience, |role| {
+        self.enter(value.len(), timeout, |role| {
             let taken = role.offer_value(value);
             assert!(taken > value.len(), "there was room for it");
             Ticket(role.progress().offered)
@@ -156,20 +156,20 @@ impl Client {
 
     /// Submits a value of any length, and waits until it is decided.
     #[doc(hidden)] // For the commands.
-    pub fn submit_long(&self, value: &[u8], patience: Duration) -> Result<(), Error> {
+    pub fn submit_long(&self, value: &[u8], timeout: Duration) -> Result<(), Error> {
         let mut taken = 0;
         while taken <= value.len() {
-            taken += self.enter(1, patience, |role| role.offer_value(&value[taken..]))?;
+            taken += self.enter(1, timeout, |role| role.offer_value(&value[taken..]))?;
         }
-        let number = self.enter(0, patience, |role| role.progress().offered)?;
-        self.wait(Ticket(number), patience)
+        let number = self.enter(0, timeout, |role| role.progress().offered)?;
+        self.wait(Ticket(number), timeout)
     }
 
     /// Lets `work` hand something to the client, as soon as there is room for this many bytes.
     fn enter<T>(
         &self,
         length: usize,
-        patience: Duration,
+        timeout: Duration,
         work: impl FnOnce(&mut protocol::client::Client) -> T,
     ) -> Result<T, Error> {
         let session = self.session()?;
@@ -177,7 +177,7 @@ impl Client {
             |state: &HubState| role(state, &session.end).is_ok_and(|role| !role.has_room_for(length));
         let mut state = session.hub.lock();
         if is_full(&state) {
-            state = session.hub.wait(&session.hub.has_room, state, patience, is_full);
+            state = session.hub.wait(&session.hub.has_room, state, timeout, is_full);
             if is_full(&state) {
                 return Err(Error::TimedOut);
             }
@@ -193,24 +193,24 @@ impl Client {
     /// shape.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] when the cluster does not answer within `patience`, and
+    /// [`Error::TimedOut`] when the cluster does not answer within `timeout`, and
     /// [`Error::Configuration`] after [`Client::open_auto`]. Otherwise the client has ended.
-    pub fn resume_after(&self, patience: Duration) -> Result<u64, Error> {
+    pub fn resume_after(&self, timeout: Duration) -> Result<u64, Error> {
         if self.is_auto {
             return Err(Error::Configuration(
                 "`resume_after` finds the earlier runs by their id, so it cannot use `auto`; give this client a number"
                     .into(),
             ));
         }
-        self.count_former(patience)
+        self.count_former(timeout)
     }
 
     /// Begins the session in the log, and counts the values of all earlier sessions with this id.
-    fn count_former(&self, patience: Duration) -> Result<u64, Error> {
-        self.enter(0, patience, |role| role.begin_session())?;
+    fn count_former(&self, timeout: Duration) -> Result<u64, Error> {
+        self.enter(0, timeout, |role| role.begin_session())?;
         let ClientSession { hub, end } = self.session()?;
         let is_unknown = |state: &HubState| role(state, end).is_ok_and(|role| role.former().is_none());
-        match role(&hub.wait(&hub.decided, hub.lock(), patience, is_unknown), end) {
+        match role(&hub.wait(&hub.decided, hub.lock(), timeout, is_unknown), end) {
             Ok(role) => role.former().ok_or(Error::TimedOut),
             Err(end) => end.former.ok_or_else(|| end.failure.clone().into_error()),
         }
@@ -271,12 +271,12 @@ impl Client {
     /// Waits until a value is decided, and so are all that were submitted before it.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] when that takes longer than `patience`. Otherwise the client has ended, and
+    /// [`Error::TimedOut`] when that takes longer than `timeout`. Otherwise the client has ended, and
     /// nobody can say whether the value is decided.
-    pub fn wait(&self, ticket: Ticket, patience: Duration) -> Result<(), Error> {
+    pub fn wait(&self, ticket: Ticket, timeout: Duration) -> Result<(), Error> {
         let ClientSession { hub, end } = self.session()?;
         let is_undecided = |state: &HubState| outcome(state, end, ticket).is_none();
-        outcome(&hub.wait(&hub.decided, hub.lock(), patience, is_undecided), end, ticket)
+        outcome(&hub.wait(&hub.decided, hub.lock(), timeout, is_undecided), end, ticket)
             .unwrap_or(Err(Error::TimedOut))
     }
 

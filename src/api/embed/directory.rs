@@ -68,10 +68,15 @@ impl Directory for SnapshotDirectory {
     }
 
     fn room(&mut self) -> io::Result<u64> {
-        let system = statvfs(&self.path)?;
-        // Some file systems report no size at all.
-        Ok(if system.f_blocks == 0 { u64::MAX } else { system.f_bavail.saturating_mul(system.f_frsize) })
+        room(&self.path)
     }
+}
+
+/// The free bytes of the file system that has this path.
+pub(super) fn room(path: &Path) -> io::Result<u64> {
+    let system = statvfs(path)?;
+    // Some file systems report no size at all.
+    Ok(if system.f_blocks == 0 { u64::MAX } else { system.f_bavail.saturating_mul(system.f_frsize) })
 }
 
 #[cfg(test)]

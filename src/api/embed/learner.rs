@@ -26,7 +26,7 @@ use std::time::Duration;
 /// later. They keep as much as `keep` in the configuration says.
 ///
 /// A program with an event loop of its own watches the learner's descriptor. At first, and whenever
-/// that is readable, it calls [`Learner::receive`] without patience until nothing comes.
+/// that is readable, it calls [`Learner::receive`] without timeout until nothing comes.
 pub struct Learner {
     /// Made for the first future. It watches the subscription's descriptor, so it is dropped first.
     readiness: ProcessBound<Option<Readiness>>,
@@ -84,12 +84,12 @@ impl Learner {
     /// Returns the next value. Waits for it if there is none yet.
     ///
     /// # Errors
-    /// [`Error::TimedOut`] when none comes within `patience`. Otherwise the learner has ended.
+    /// [`Error::TimedOut`] when none comes within `timeout`. Otherwise the learner has ended.
     #[inline(always)] // a call takes as long as the work for a short value
-    pub fn receive(&mut self, patience: Duration) -> Result<Value<'_>, Error> {
+    pub fn receive(&mut self, timeout: Duration) -> Result<Value<'_>, Error> {
         let subscription = self.subscription.get_mut().map_err(Failure::into_error)?;
         if subscription.is_empty() {
-            subscription.fill(patience)?;
+            subscription.fill(timeout)?;
         }
         Ok(subscription.next().expect("there is one"))
     }

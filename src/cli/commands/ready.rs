@@ -67,7 +67,12 @@ pub fn await_ready(conf: Conf, id: u16, demand: Demand, wait: Option<Duration>) 
     }
     let cannot_listen = |error: String| CommandError::not_examined(error.into());
     let mut watcher = Watcher::open(conf).map_err(cannot_listen)?;
-    let deadline = Instant::now() + wait.unwrap_or(2 * watcher.cluster().warm_up());
+    let wait = wait.unwrap_or(2 * watcher.cluster().warm_up());
+    let deadline = Instant::now() + wait;
+    watcher
+        .listener
+        .ask(wait, &|cluster, now| readiness(cluster, id, demand, now).is_ok())
+        .map_err(cannot_listen)?;
     loop {
         let (cluster, now) = (watcher.cluster(), watcher.listener.now());
         let Err(reason) = readiness(cluster, id, demand, now) else {

@@ -35,8 +35,9 @@ impl Paths {
         }
     }
 
-    /// Takes a sample, and returns what is known now.
-    pub(super) fn measured(&mut self, now: Nanos, peer: ProcessId, round_trip: Nanos) -> RoundTrips {
+    /// Takes a sample, and returns what is known now. While the link `is_idle`, no queue explains longer samples.
+    /// They then replace the least one, because the route may have changed.
+    pub(super) fn measured(&mut self, now: Nanos, peer: ProcessId, time: Nanos, is_idle: bool) -> RoundTrips {
         let peer = (peer.role, peer.id);
         self.peers.retain(|path| path.peer == peer || now < path.sampled + self.lifetime);
         if self.peers.iter().all(|path| path.peer != peer) {
@@ -49,8 +50,9 @@ impl Paths {
             });
         }
         if let Some(path) = self.peers.iter_mut().find(|path| path.peer == peer) {
-            path.samples.write(round_trip.min(FAR));
-            (path.least, path.sampled) = (path.least.min(round_trip), now);
+            path.samples.write(time.min(FAR));
+            let former = if is_idle { FAR } else { path.least };
+            (path.least, path.sampled) = (path.samples.iter().copied().fold(former, Nanos::min), now);
         }
         let acceptors = self.peers.iter().filter(|path| path.peer.0 == Role::Acceptor);
         let mut delays: heapless::Vec<Nanos, ACCEPTORS_MAX> =
@@ -83,8 +85,9 @@ mod tests {
     #[test]
     fn the_least_of_several_samples_counts_until_the_peer_is_gone() {
         let mut paths = Paths { peers: heapless::Vec::new(), majority: 2, lifetime: 100 };
-        let mut measured =
-            |now, id, time| paths.measured(now, ProcessId { role: Role::Acceptor, id, incarnation: 1 }, time);
+        let mut measured = |now, id, time| {
+            paths.measured(now, ProcessId { role: Role::Acceptor, id, incarnation: 1 }, time, false)
+        };
         for id in 1..=3 {
             assert_eq!(measured(0, id, 90 * MS), RoundTrips::default());
         }
@@ -104,8 +107,8 @@ mod tests {
     fn neither_a_reader_that_takes_its_time_nor_a_full_link_makes_a_peer_too_far_for_relays() {
         let mut paths = Paths { peers: heapless::Vec::new(), majority: 2, lifetime: 100 };
         let standby = ProcessId { role: Role::Proposer, id: 2, incarnation: 1 };
-        paths.measured(0, standby, 2 * MS + MS / 10);
-        let last = (1..20).map(|now| paths.measured(now, standby, 150 * MS)).last().unwrap();
+        paths.measured(0, standby, 2 * MS + MS / 10, false);
+        let last = (1..20).map(|now| paths.measured(now, standby, 150 * MS, false)).last().unwrap();
         assert!(last.farthest == 150 * MS && last.distance < crate::driver::relay::FAR, "{last:?}");
     }
 }

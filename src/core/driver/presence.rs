@@ -459,6 +459,14 @@ impl Presence {
         }
     }
 
+    /// Cancels [`TIMER`] if every question has been answered, so that it wakes nobody.
+    pub fn rest(&mut self, out: &mut Outbox) {
+        if self.waiting.is_empty() && self.due < Nanos::MAX {
+            self.due = Nanos::MAX;
+            out.disarm(TIMER);
+        }
+    }
+
     /// Whether a question may be due.
     #[inline]
     pub fn is_due(&self, now: Nanos) -> bool {

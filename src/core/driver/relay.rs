@@ -35,8 +35,8 @@ use zerocopy::IntoBytes;
 pub(super) const COPIES: usize = 2;
 /// With more listeners a tree is as fast as a chain, at 1 Gbit/s.
 pub(super) const CHAIN_MAX: usize = 6;
-/// From this round trip on, the hops of a chain cost more than the copies that it saves. A sample
-/// includes the 2 ms for which a follower of release 0.4 leaves packets unread.
+/// A path with this round trip gets no relays, because their hops would cost more than the copies that they
+/// save. On a shorter path that is full, votes that take this long make the link count as slow.
 pub(super) const FAR: Nanos = 7 * MS / 2;
 /// How often the leader asks at most: in a tree or on a slow link, and in a quick chain.
 const ASK: Nanos = 20 * MS;

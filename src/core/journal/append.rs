@@ -8,6 +8,7 @@ use alloc::vec::Vec;
 use super::closing::closing_mark;
 use super::index::LogIndex;
 use super::medium::{Features, Medium};
+use super::overlap::AppendQueue;
 use super::reading::OldBatches;
 use super::segment::{LEVEL_2, SegmentHeader};
 use super::stamp::PAYLOAD;
@@ -41,6 +42,9 @@ pub struct Journal<M> {
     pub(super) number: u64,
     /// The check that seeds those of the next frame.
     pub(super) chain: u64,
+    pub(super) appends: AppendQueue,
+    /// The last frame has records, and no later one proves it.
+    pub(super) needs_proof: bool,
     pub(super) index: LogIndex,
     /// What was committed amounts to this, apart from batches.
     pub(super) summary: Summary,
@@ -69,14 +73,42 @@ impl<M: Medium> Journal<M> {
         result
     }
 
+    /// Proves the last frames before an orderly stop, so that no damage to them passes for a power cut. An append
+    /// that is still out has failed, and the frames behind it must stay unproven.
+    ///
+    /// # Errors
+    /// Those of [`Journal::commit`].
+    pub fn prove_end(&mut self) -> io::Result<()> {
+        while self.take_durable() {}
+        if self.needs_proof && !self.has_appends() {
+            self.commit(&mut Frame::with_capacity(0))
+        } else {
+            Ok(())
+        }
+    }
+
     pub(super) fn append(&mut self, frame: &mut Frame) -> io::Result<()> {
+        assert!(!self.has_appends(), "this frame will prove all earlier ones");
         self.require(frame.features())?;
-        let reserved = if frame.trims().is_some() { 0 } else { trim_reserve(self.medium.segment_len()) };
+        let reserved = if frame.trims().is_some() { 0 } else { self.trim_reserve() };
         if self.end_of(frame) + reserved > self.length {
             self.next_segment()?;
             assert!(self.end_of(frame) <= self.length, "a turn brings less than a segment holds");
         }
+        let (place, needed) = self.place(frame);
+        self.medium.write(self.segment, place.offset, frame.bytes())?;
+        self.medium.sync(self.segment)?;
+        if let Some(needed) = needed {
+            self.delete_below(needed);
+        }
+        Ok(())
+    }
+
+    /// Makes a frame that fits the next one of the log, without any I/O. Returns its place, and the first segment
+    /// that is still needed if it trims the log.
+    pub(super) fn place(&mut self, frame: &mut Frame) -> (LogPosition, Option<u64>) {
         let length = self.end_of(frame) - self.at;
+        self.needs_proof = frame.records() > 0;
         frame.fill(length, self.stamp);
         let place = LogPosition { segment: self.segment, offset: self.at };
         self.index.add(place, length, frame.contents());
@@ -88,16 +120,10 @@ impl<M: Medium> Journal<M> {
             frame.needs(needed);
         }
         self.summary.join(frame.summary());
-        let (bytes, chain) = frame.finish(self.epoch, self.number, self.chain);
-        self.medium.write(self.segment, self.at, bytes)?;
-        self.medium.sync(self.segment)?;
+        (_, self.chain) = frame.finish(self.epoch, self.number, self.chain);
         self.at += length;
         self.number += 1;
-        self.chain = chain;
-        if let Some(needed) = needed {
-            self.delete_below(needed);
-        }
-        Ok(())
+        (place, needed)
     }
 
     pub(super) fn require(&mut self, more: Features) -> io::Result<()> {
@@ -110,7 +136,7 @@ impl<M: Medium> Journal<M> {
     }
 
     /// Where the frame after this one would begin.
-    fn end_of(&self, frame: &Frame) -> u64 {
+    pub(super) fn end_of(&self, frame: &Frame) -> u64 {
         (self.at + frame.length_with(self.stamp) as u64).next_multiple_of(self.medium.physical_sector())
     }
 
@@ -225,7 +251,7 @@ impl<M: Medium> Journal<M> {
         Ok(())
     }
 
-    fn write_durably(&mut self, segment: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
+    pub(super) fn write_durably(&mut self, segment: u64, offset: u64, bytes: &[u8]) -> io::Result<()> {
         self.medium.write(segment, offset, bytes)?;
         self.medium.sync(segment)
     }
@@ -263,15 +289,15 @@ impl<M: Medium> Journal<M> {
     pub fn into_medium(self) -> M {
         self.medium
     }
-}
 
-/// The part of the [`reserve`] that promises leave to a frame that trims the log, in bytes: 64 KiB
-/// of 64 MiB. So a full disk can be freed however long it has been full.
-fn trim_reserve(segment: u64) -> u64 {
-    reserve(segment) / 64 / SECTOR as u64 * SECTOR as u64
+    /// The part of the [`reserve`] that promises leave to a frame that trims the log, in bytes: 64 KiB
+    /// of 64 MiB. So a full disk can be freed however long it has been full.
+    pub(super) fn trim_reserve(&self) -> u64 {
+        reserve(self.medium.segment_len()) / 64 / SECTOR as u64 * SECTOR as u64
+    }
 }
 
 /// The part of a segment that accepted records leave to promises, in bytes.
-fn reserve(segment: u64) -> u64 {
+pub(super) fn reserve(segment: u64) -> u64 {
     (segment / SEGMENT_RESERVE).next_multiple_of(SECTOR as u64)
 }

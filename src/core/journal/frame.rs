@@ -209,6 +209,19 @@ impl Frame {
         self.push(RecordKind::Index, 0, segment, Ballot::ZERO, blocks.as_bytes());
     }
 
+    /// Says that only the frames below this number are durable. The record goes into the first sector, so that it
+    /// survives whenever the header does.
+    pub(super) fn note_overlap(&mut self, durable_until: u64) {
+        assert!(self.trimmed.is_none(), "the place of a trim's body must not move");
+        self.push(RecordKind::Overlap, 0, durable_until, Ballot::ZERO, &[]);
+        self.bytes[FRAME_LEN..].rotate_right(RECORD_LEN);
+    }
+
+    /// The bytes that [`Frame::finish`] has returned.
+    pub(super) fn bytes(&self) -> &[u8] {
+        &self.bytes
+    }
+
     /// Extends the frame to `length` bytes, a multiple of [`SECTOR`], of a segment with this stamp. No
     /// record may follow.
     pub(super) fn fill(&mut self, length: u64, stamp: Stamp) {
@@ -217,7 +230,7 @@ impl Frame {
             self.stamped = Some((stamp, length as usize));
             return;
         }
-        // Release 0.2.0 accepts less than one sector of plain padding, so this adds records.
+        // Without stamps, a reader accepts less than one sector of plain padding, so this adds records.
         let is_short = (self.length() as u64) < length;
         while is_short && (self.bytes.len() + RECORD_LEN) as u64 <= length {
             self.bytes.extend_from_slice(RecordHeader::filler().as_bytes());
@@ -357,6 +370,15 @@ impl FrameHeader {
         (least..=most).contains(&length) && length.is_multiple_of(SECTOR)
     }
 
+    /// The frames below this number were durable when the write of this one began. `sector` is its first one.
+    ///
+    /// Those are all earlier frames, unless the first record names fewer. If that record is damaged, this claims
+    /// too much, so that damage never passes for a power cut.
+    pub fn durable_until(&self, sector: &[u8]) -> u64 {
+        let first = split(&sector[FRAME_LEN..], self.epoch.get(), self.check.get());
+        first.filter(|raw| raw.header.is_overlap()).map_or(self.number, |raw| raw.header.instance).get()
+    }
+
     /// Returns whether the frame at the front of `bytes` was written only in part. The space must
     /// have been zeros before. In a torn frame more sectors are zeros than one damaged byte can
     /// explain.
@@ -419,7 +441,9 @@ impl FrameHeader {
         for _ in self.fillers.get()..self.records.get() {
             let at = end - rest.len();
             let raw = split(rest, epoch, condition.chain).ok_or(at)?;
-            condition.bodies += u32::from(read(at, &raw).ok_or(at)?);
+            if at > FRAME_LEN || !raw.header.is_overlap() {
+                condition.bodies += u32::from(read(at, &raw).ok_or(at)?);
+            }
             condition.padded &= raw.padded;
             (condition.chain, rest) = (raw.header.check.get(), raw.rest);
         }

@@ -21,19 +21,20 @@
 //! # Damage, or a power cut?
 //!
 //! Each frame begins in a new physical sector, so the journal never writes a durable byte again.
-//! It writes a frame only once the one before is durable. That tells two cases apart:
+//! A frame *proves* the frames that were durable when its write began. Those are all earlier ones,
+//! unless it is an [`Append`] that overlaps some. That tells two cases apart:
 //!
-//! - **Damage.** A frame cannot be read, and a later frame is whole. The first one was durable
-//!   once.
-//! - **A torn tail.** A frame cannot be read, and nothing follows it. The power went while it was
-//!   being written. No packet that depends on it has left, so recovery cuts it off.
+//! - **Damage.** A frame cannot be read, and a later frame proves it. So it was durable once.
+//! - **A torn tail.** A frame cannot be read, and nothing proves it. The power went while it was
+//!   being written. No packet that depends on it or on a later frame has left, so recovery cuts
+//!   all of them off.
 //!
 //! This costs a sector for a value that comes alone. A third would do if the journal wrote the last
 //! sector again, with one record more. But a disk that loses power in the middle of a sector may
 //! leave one that cannot be read. Then records would be lost on which packets depend.
 //!
-//! The last frame needs a successor too. So the acceptor writes an empty frame when it has been
-//! idle for a moment. Until then the sectors tell: a new segment is all zeros, and a disk writes a
+//! The last frames need a proof too. So the acceptor writes an empty frame when it has been
+//! idle for a moment, or stops. Until then the sectors tell: a new segment is all zeros, and a disk writes a
 //! sector whole or not at all. The header of a frame says how many of its sectors are zeros. So a
 //! torn frame has more of them, and a damaged one has not. One flipped byte is never taken for a
 //! power cut.
@@ -71,6 +72,7 @@ pub mod format2;
 pub mod frame;
 pub mod index;
 pub mod medium;
+mod overlap;
 mod prefix;
 mod read_only;
 mod reading;
@@ -87,6 +89,7 @@ mod view;
 pub use append::Journal;
 pub use frame::{Frame, FrameHeader};
 pub use medium::{Features, Medium, SegmentSource};
+pub use overlap::Append;
 pub use prefix::LogPrefix;
 pub use read_only::{ReadOnly, SegmentReader};
 pub use reading::OldBatches;

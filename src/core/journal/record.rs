@@ -49,10 +49,12 @@ pub enum RecordKind {
     Settled = 7,
     Index = 8,
     Peer = 9,
+    /// Only as the first record of a frame. See [`FrameHeader::durable_until`](super::FrameHeader::durable_until).
+    Overlap = 10,
 }
 
 impl RecordKind {
-    const ALL: [RecordKind; 9] = [
+    const ALL: [RecordKind; 10] = [
         RecordKind::Promised,
         RecordKind::Accepted,
         RecordKind::Decided,
@@ -62,6 +64,7 @@ impl RecordKind {
         RecordKind::Settled,
         RecordKind::Index,
         RecordKind::Peer,
+        RecordKind::Overlap,
     ];
 
     pub fn from_log(number: u8) -> Option<RecordKind> {
@@ -270,6 +273,11 @@ impl RecordHeader {
         RecordHeader { kind: RecordKind::Decided as u8, ..RecordHeader::new_zeroed() }
     }
 
+    /// Whether the record belongs to its frame, and says nothing of the acceptor.
+    pub(super) fn is_overlap(&self) -> bool {
+        self.kind == RecordKind::Overlap as u8
+    }
+
     /// Computes the check of this header from the check before it.
     pub(super) fn expected(&self, chain: u64) -> u64 {
         wire::checksum(chain, &self.as_bytes()[size_of::<U64>()..])
@@ -324,6 +332,7 @@ pub(super) fn parse<'a>(raw: &RawRecord<'a>) -> Option<LogRecord<'a>> {
     let decided = header.flags & DECIDED != 0;
     let record = match RecordKind::from_log(header.kind)? {
         RecordKind::Promised | RecordKind::Decided if !body.is_empty() => return None,
+        RecordKind::Overlap => return None,
         RecordKind::Promised => LogRecord::Promised { ballot },
         RecordKind::Accepted => match Batch::parse(body).filter(|_| whole) {
             Some(batch) => LogRecord::Accepted { instance, ballot, decided, batch },

@@ -10,6 +10,7 @@ use super::closing::Closing;
 use super::frame::{FRAME_LEN, FrameHeader};
 use super::index::LogIndex;
 use super::medium::{Features, Medium, SegmentSource};
+use super::overlap::AppendQueue;
 use super::reading::OldBatches;
 use super::report::{Damage, LogFault, OpenError, ScanReport};
 use super::scan::{LogEnd, scan, scan_from};
@@ -112,6 +113,8 @@ impl<M: Medium> Journal<M> {
             at: 0,
             number: 1,
             chain: 0,
+            appends: AppendQueue::new(),
+            needs_proof: false,
             index: LogIndex::new(0),
             summary: Summary::default(),
             old: OldBatches::default(),
@@ -196,23 +199,27 @@ impl<M: Medium> Journal<M> {
     }
 
     fn resume(&mut self, end: LogEnd) -> io::Result<()> {
-        let LogEnd {
-            place, length, is_closable, stamp, epoch, number, chain, remains, doubtful, index, ..
-        } = end;
+        let LogEnd { place, length, is_closable, stamp, epoch, number, chain, remains, proof, index, .. } =
+            end;
         self.index = index;
         (self.stamp, self.is_closable) = (stamp, is_closable);
-        // The bytes after a doubtful frame prove it. They stay until another frame does.
-        let from = if doubtful { remains.start.max(place.offset + SECTOR as u64) } else { remains.start };
-        self.erase(place.segment, from..remains.end)?;
-        // A process that was killed may have written the last frame without a sync. The acceptor
-        // acts on it from now on, so it must be durable. All frames before it are.
+        // Whole frames may stand behind a torn one. They must be gone before a new frame can lead up to them.
+        // Only the sector that proves a damaged frame stays, until another frame does that.
+        let kept = proof.map_or(0..0, |proof| proof..proof + SECTOR as u64);
+        self.erase(place.segment, remains.start..remains.end.min(kept.start))?;
+        self.erase(place.segment, remains.start.max(kept.end)..remains.end)?;
+        // A process that was killed may have written the last frames without a sync. The acceptor
+        // acts on them from now on, so they must be durable.
         self.medium.sync(place.segment)?;
         (self.segment, self.at, self.length) = (place.segment, place.offset, length);
         (self.epoch, self.number, self.chain) = (epoch, number, chain);
-        if doubtful {
+        if proof.is_some() {
             let mut mark = Frame::with_capacity(0);
             mark.mark();
             self.append(&mut mark)?;
+        }
+        if kept.start >= self.at && self.segment == place.segment {
+            self.write_durably(place.segment, kept.start, &[0; SECTOR])?;
         }
         self.medium.prepare(self.segment + 1);
         Ok(())

@@ -3,9 +3,10 @@
 //! What does it mean when no whole frame stands where the next one should begin?
 //!
 //! - The log continues in the next segment, if the header of that segment says so.
-//! - The frame is damaged, if something proves that it was durable once. A later frame proves that,
-//!   and so does a later segment that was used. The frame itself can prove it, too: none of its
-//!   sectors is still zeros, as all sectors were at first in a [`SegmentView`].
+//! - The frame is damaged, if something proves that it was durable once. A later frame proves that
+//!   unless their writes [overlapped](super::overlap), and a later segment that was used always does.
+//!   The frame itself can prove it, too: none of its sectors is still zeros, as all sectors were at
+//!   first in a [`SegmentView`].
 //! - The rest of the log is lost, if the segment has its [closing mark](super::closing).
 //! - Otherwise the log ends here.
 
@@ -39,8 +40,8 @@ pub struct LogEnd {
     pub chain: u64,
     /// The bytes after the end, from the first to the last that is not zero.
     pub remains: Range<u64>,
-    /// The last frame has a damaged body. Only the bytes after that frame tell it from a torn one.
-    pub doubtful: bool,
+    /// A frame has a damaged body, and only the sector at this offset after the end tells it from a torn one.
+    pub proof: Option<u64>,
     /// The header of the last segment, if that has no frame and its summary is not whole.
     pub unfinished: Option<SegmentHeader>,
     /// Of the segments that were read.
@@ -104,8 +105,8 @@ struct Cursor {
     /// The number of that frame.
     number: u64,
     chain: u64,
-    /// Whether the frame before has a damaged body.
-    doubtful: bool,
+    /// The offset of the sector that proves the latest frame with a damaged body in this segment.
+    proof: Option<usize>,
     /// Whether the summary of the segment stands right before, and is not whole.
     follows_broken_summary: bool,
 }
@@ -127,6 +128,14 @@ struct Continuation {
     at: usize,
     number: u64,
     chain: u64,
+}
+
+/// What shows that the frame at the cursor was durable once.
+#[derive(Clone, Copy)]
+enum Proof {
+    /// The frame at this offset of the same segment began afterwards.
+    Frame(usize),
+    LaterSegment,
 }
 
 struct Scan<'a, S> {
@@ -162,8 +171,8 @@ impl<S: SegmentSource> Scan<'_, S> {
                 cursor = self.go_on(cursor, next)?;
                 continue;
             }
-            // Anything later proves that the bytes here were durable once.
-            if next.is_none() && !is_written {
+            let proof = self.find_proof(&mut cursor, next.as_ref())?;
+            if proof.is_none() && !is_written {
                 if self.lacks_successor(&cursor)? {
                     let place = LogPosition { segment: cursor.segment.number + 1, offset: 0 };
                     self.find(place, LogFault::Lost(Loss::End));
@@ -178,6 +187,8 @@ impl<S: SegmentSource> Scan<'_, S> {
             }
             if let Candidate::Frame(condition, length) = look {
                 self.deliver(&mut cursor, condition, length)?;
+                let sector = if let Some(Proof::Frame(at)) = proof { at } else { cursor.at };
+                cursor.proof = cursor.proof.max(Some(sector));
                 continue;
             }
             self.lose(&cursor, look, next.as_ref().and_then(|next| next.segment.as_ref()));
@@ -225,7 +236,7 @@ impl<S: SegmentSource> Scan<'_, S> {
                 at,
                 number,
                 chain,
-                doubtful: false,
+                proof: None,
                 follows_broken_summary,
             }));
         }
@@ -293,7 +304,7 @@ impl<S: SegmentSource> Scan<'_, S> {
         };
         let closing = self.enter(&segment)?;
         let follows_broken_summary = self.follows_broken_summary(&mut segment, at)?;
-        Ok(Cursor { segment, closing, at, number, chain, doubtful: false, follows_broken_summary })
+        Ok(Cursor { segment, closing, at, number, chain, proof: None, follows_broken_summary })
     }
 
     fn follows_broken_summary(&mut self, segment: &mut SegmentView, at: usize) -> io::Result<bool> {
@@ -379,7 +390,6 @@ impl<S: SegmentSource> Scan<'_, S> {
         cursor.at += length;
         cursor.number += 1;
         cursor.chain = condition.chain;
-        cursor.doubtful = condition.bodies > 0;
         Ok(())
     }
 
@@ -404,10 +414,34 @@ impl<S: SegmentSource> Scan<'_, S> {
 
     /// Finds the first part of the log after `cursor`, where no whole frame stands.
     fn next(&mut self, cursor: &mut Cursor) -> Result<Option<Continuation>, OpenError> {
-        let epoch = self.report.epoch;
         if let Some(next) = self.frame_behind(&mut cursor.segment, cursor.at + SECTOR, cursor.number + 1)? {
             return Ok(Some(next));
         }
+        self.later_segment(cursor)
+    }
+
+    /// Looks for a proof of the frame at the cursor, from `next` on.
+    fn find_proof(
+        &mut self,
+        cursor: &mut Cursor,
+        next: Option<&Continuation>,
+    ) -> Result<Option<Proof>, OpenError> {
+        let Some(&Continuation { segment: None, at: from, .. }) = next else {
+            return Ok(next.map(|_| Proof::LaterSegment));
+        };
+        let (epoch, number) = (self.report.epoch, cursor.number);
+        let frame = cursor.segment.find(self.source, from, |at, sector| {
+            (FrameHeader::begins(sector, epoch)?.durable_until(sector) > number).then_some(Proof::Frame(at))
+        })?;
+        if frame.is_some() {
+            return Ok(frame);
+        }
+        Ok(self.later_segment(cursor)?.map(|_| Proof::LaterSegment))
+    }
+
+    /// Finds the first segment after that of `cursor` that was used.
+    fn later_segment(&mut self, cursor: &Cursor) -> Result<Option<Continuation>, OpenError> {
+        let epoch = self.report.epoch;
         for number in self.after(cursor.segment.number) {
             let (mut segment, may_follow) = self.load_later(cursor, number)?;
             match segment.header {
@@ -509,7 +543,7 @@ impl<S: SegmentSource> Scan<'_, S> {
             number: cursor.number,
             chain: cursor.chain,
             remains,
-            doubtful: cursor.doubtful,
+            proof: cursor.proof.filter(|proof| *proof >= cursor.at).map(|proof| proof as u64),
             unfinished: cursor.segment.header.filter(|_| cursor.follows_broken_summary),
             index: core::mem::replace(&mut self.index, LogIndex::new(0)),
         })

@@ -20,7 +20,7 @@ pub const FORMAT_LEVEL_4: u32 = 11;
 pub const FORMAT_LEVEL_5: u32 = 12;
 /// The same for level 6.
 pub const FORMAT_LEVEL_6: u32 = 13;
-/// The same for level 7, with the marks of peers. It is the newest format.
+/// The same for level 7, with the marks of peers and frames that overlap. It is the newest format.
 pub const FORMAT_LEVEL_7: u32 = 14;
 /// A flag of a header: an earlier segment had a batch of protocol level 2. Format 2 used the bit below.
 pub(super) const LEVEL_2: u16 = 2;

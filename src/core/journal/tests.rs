@@ -6,6 +6,7 @@ mod faults;
 pub(crate) mod memory_disk;
 mod nonsense;
 mod old_batches;
+mod overlap;
 mod prefix;
 mod reused;
 mod sectors;

@@ -21,6 +21,12 @@ impl Environment<MemoryDisk> for Network {
     fn passed(&mut self, _: Role, _: SocketAddr, _: &Transmit<'_>) {}
 
     fn start_job(&mut self, _: DiskJob<MemoryDisk>) {}
+
+    fn reserve_append(&mut self, _: &MemoryDisk, _: u64) -> bool {
+        false
+    }
+
+    fn start_append(&mut self, _: Append, _: &MemoryDisk) {}
 }
 
 fn node_with_a_proposer_and_a_client(id: u16) -> Node<MemoryDisk> {

@@ -20,6 +20,8 @@ pub enum IgnoreReason {
     /// The acceptor lacks the [right](super::safety::rights) to take the packet.
     Held(Hold),
     NoMember,
+    /// See [`HostFacts::withholds_log`](super::outbox::HostFacts::withholds_log).
+    LogWithheld,
     OutOfReach,
     FrameFull,
     NoSpace,
@@ -51,6 +53,7 @@ impl fmt::Display for IgnoreReason {
             Self::Held(Hold::Outsider) => "the member list gives this acceptor's id to another host",
             Self::Held(Hold::Unlisted) => "this acceptor waits for a member list",
             Self::NoMember => "this acceptor has not joined a log yet",
+            Self::LogWithheld => "the disk of this node may hold another order than its peers do",
             Self::OutOfReach => "it names an instance far beyond the known end of the log",
             Self::FrameFull => "the journal is writing, and its next frame is full",
             Self::NoSpace => "this acceptor has no space to store it",

@@ -3,7 +3,7 @@
 //! Writes and syncs still succeed after a file was deleted, replaced, or covered by a mount. But the next
 //! start would not find what they have stored.
 
-use super::files::create_private;
+use super::files::{create_private, writable};
 use super::segment_names::renamed;
 use crate::logging as log;
 use crate::stdio::output_file::sync_parent;
@@ -29,6 +29,13 @@ impl FileIdentity {
 
     pub fn follow_renaming(&mut self) {
         self.path = renamed(&self.path);
+    }
+
+    /// Opens the file once more for writing. Fails if its path leads to another file by now.
+    pub fn reopen(&self) -> io::Result<File> {
+        let file = writable(&self.path)?;
+        let found = file.metadata()?;
+        if (found.dev(), found.ino()) == self.inode { Ok(file) } else { Err(ErrorKind::NotFound.into()) }
     }
 
     /// Fails with [`ErrorKind::NotFound`] if the path no longer leads to all of this file.

@@ -21,28 +21,43 @@ use std::time::{Duration, Instant};
 
 /// A busy thread checks the paths of its files after a job, if it has not done so for this long.
 const CHECKS_APART: Duration = Duration::from_millis(10);
-/// An idle thread wakes this often to check them.
-const IDLE_CHECKS_APART: Duration = Duration::from_millis(250);
+
+/// A job for a journal thread.
+pub trait DiskWork: Send + 'static {
+    /// An idle thread wakes this often to check the paths.
+    const IDLE_CHECKS_APART: Duration;
+
+    /// Waits for the disk.
+    fn run(&mut self);
+}
+
+impl DiskWork for DiskJob<Files> {
+    const IDLE_CHECKS_APART: Duration = Duration::from_millis(250);
+
+    fn run(&mut self) {
+        DiskJob::run(self);
+    }
+}
 
 /// A job that has run, and how long it took.
-pub type Finished = (DiskJob<Files>, Nanos);
+pub type Finished<W> = (W, Nanos);
 
-fn run(mut job: DiskJob<Files>) -> Finished {
+fn run<W: DiskWork>(mut job: W) -> Finished<W> {
     let begun = Clock::start();
     job.run();
     (job, begun.now())
 }
 
-pub struct JournalThread {
-    /// `None` only while it is dropped.
-    running: Option<(SyncSender<DiskJob<Files>>, JoinHandle<()>)>,
-    finished: Receiver<io::Result<thread::Result<Finished>>>,
+pub struct JournalThread<W> {
+    /// `None` once it has stopped.
+    running: Option<(SyncSender<W>, JoinHandle<()>)>,
+    finished: Receiver<io::Result<thread::Result<Finished<W>>>>,
 }
 
-impl JournalThread {
+impl<W: DiskWork> JournalThread<W> {
     /// The thread notifies `poller` after each job.
-    pub fn start(poller: Arc<Poller>, watch: PathWatch) -> io::Result<JournalThread> {
-        let (jobs, queue) = mpsc::sync_channel::<DiskJob<Files>>(1);
+    pub fn start(poller: Arc<Poller>, watch: PathWatch) -> io::Result<JournalThread<W>> {
+        let (jobs, queue) = mpsc::sync_channel::<W>(1);
         let (done, finished) = mpsc::sync_channel(2); // for a job and a failed check
         let thread = spawn_thread("paxos journal", move || {
             let report = |outcome| {
@@ -51,7 +66,7 @@ impl JournalThread {
             };
             let mut checked = Instant::now();
             loop {
-                let ran = match queue.recv_timeout(IDLE_CHECKS_APART) {
+                let ran = match queue.recv_timeout(W::IDLE_CHECKS_APART) {
                     Ok(job) => Some(panic::catch_unwind(AssertUnwindSafe(|| run(job)))),
                     Err(RecvTimeoutError::Timeout) => None,
                     Err(RecvTimeoutError::Disconnected) => return,
@@ -77,9 +92,9 @@ impl JournalThread {
         Ok(JournalThread { running: Some((jobs, thread)), finished })
     }
 
-    /// An acceptor has only one job at a time.
-    pub fn submit(&self, job: DiskJob<Files>) {
-        let (jobs, _) = self.running.as_ref().expect("it is not being dropped");
+    /// A thread has only one job at a time.
+    pub fn submit(&self, job: W) {
+        let (jobs, _) = self.running.as_ref().expect("it has not stopped");
         let _ = jobs.send(job); // A thread that has ended has reported why.
     }
 
@@ -87,19 +102,29 @@ impl JournalThread {
     ///
     /// # Errors
     /// When the next start would not find what the journal writes. No job comes back after that.
-    pub fn take_finished(&self) -> io::Result<Option<Finished>> {
+    pub fn take_finished(&self) -> io::Result<Option<Finished<W>>> {
         let ran = self.finished.try_recv().ok().transpose()?;
         Ok(ran.map(|ran| ran.unwrap_or_else(|panic| panic::resume_unwind(panic))))
     }
 }
 
-impl Drop for JournalThread {
-    /// Waits for the last job, which holds the lock of the directory.
-    fn drop(&mut self) {
+impl<W> JournalThread<W> {
+    /// Waits for the last job, which [`JournalThread::take_finished`] returns afterwards.
+    pub fn stop(&mut self) {
         if let Some((jobs, thread)) = self.running.take() {
             drop(jobs);
-            let join = || _ = thread.join(); // it catches its panics
-            long_wait::announce("this acceptor is still waiting for its last write", join);
+            await_last_write(|| _ = thread.join()); // it catches its panics
         }
     }
+}
+
+impl<W> Drop for JournalThread<W> {
+    /// The last job holds the lock of the directory.
+    fn drop(&mut self) {
+        self.stop();
+    }
+}
+
+pub fn await_last_write<T>(write: impl FnOnce() -> T) -> T {
+    long_wait::announce("this acceptor is still waiting for its last write", write)
 }

@@ -19,6 +19,7 @@ use paxos_core::driver::{Driver, DriverOptions};
 use paxos_core::hearing::Hearing;
 use paxos_core::limits::AUTO_IDS;
 use paxos_core::protocol::{LogSizes, Setup, listens_to};
+use paxos_core::roll_call::RollCall;
 use std::path::Path;
 use std::sync::Arc;
 use wire::{Keys, MIGRATION, ProcessId, Role};
@@ -81,6 +82,14 @@ impl RoleSockets {
             // The user of a client cares about values, not about the network.
             routine: level(is_helper || role == Role::Client),
             hearing: Hearing::new(conf.heartbeat, role != Role::Client),
+            roll_call: conf.status.filter(|_| role == Role::Proposer).map(|period| {
+                Box::new(RollCall::new(
+                    event_loop.clock.now(),
+                    me,
+                    conf.layout().cluster,
+                    clock::nanos(period),
+                ))
+            }),
             is_unicast: conf.has_unicast(),
             print_packets: log::log_enabled!(log::Level::Debug),
             reporter: Reporter::new(conf, role, data),

@@ -10,7 +10,7 @@ use paxos_core::protocol::Nanos;
 use std::io;
 use std::net::SocketAddr;
 use std::ops::Range;
-use wire::{Packet, Role};
+use wire::{Hello, Packet, Role};
 
 /// One read of a socket. Its packets are in the [`EventLoop`]'s receiver.
 #[derive(Clone, Copy)]
@@ -74,8 +74,15 @@ impl RoleSockets {
         let Receipt { from, packet, fault, ignored } = receipt;
         self.stats.received += 1;
         if let Ok(packet) = packet {
-            if (group.is_some() || self.is_unicast) && packet.header.cluster.get() == self.layout.cluster {
+            let is_of_cluster = packet.header.cluster.get() == self.layout.cluster;
+            // A watcher's question must not hide that this process hears nobody else.
+            if is_of_cluster && Hello::asks_for_status(packet) {
+                self.reporter.on_question(now);
+            } else if is_of_cluster && (group.is_some() || self.is_unicast) {
                 self.hearing.heard(now, **from, self.endpoints.interface.address);
+            }
+            if let Some(roll_call) = &mut self.roll_call {
+                roll_call.on_packet(now, packet);
             }
             if self.print_packets {
                 log::debug!(target: "paxos", "< {packet}");
@@ -86,6 +93,9 @@ impl RoleSockets {
         } else if let Some(refusal) = fault {
             self.stats.refused[refusal.index()] += 1;
             self.refusals.note(*refusal, **from);
+            if let Some(roll_call) = &mut self.roll_call {
+                roll_call.on_stranger(now);
+            }
         }
     }
 

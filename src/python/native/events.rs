@@ -72,7 +72,7 @@ impl Events {
     }
 
     fn take(&self) -> Result<Option<EventFields>, Fault> {
-        Ok(self.with(paxos::Events::try_receive)?.as_ref().map(fields))
+        Ok(self.with(paxos::Events::try_receive_soon)?.as_ref().map(fields))
     }
 
     /// Is done when `take` has news. It takes nothing, so a cancelled wait loses no event.

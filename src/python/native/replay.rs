@@ -1,9 +1,10 @@
 //! Replays an archive into a Python state machine. `paxos._archive` keeps the exceptions of its callbacks.
 
+use crate::events::fields;
 use crate::fault::Fault;
 use crate::gate::{self, Held};
 use crate::machine::Machine;
-use paxos::{Position, Replay, ReplayPoint};
+use paxos::{Position, Replay, ReplayPoint, ReplayStep};
 use paxos_cli::points::{PositionOrTime, position_or_time};
 use pyo3::exceptions::PyValueError;
 use pyo3::prelude::*;
@@ -15,12 +16,14 @@ use std::time::{Duration, UNIX_EPOCH};
 type LastValue = (Option<String>, Option<u64>, Option<Vec<u8>>);
 
 /// `points` are `after`, `until` and `before`. Returns `None` if no value makes `condition()` true.
+/// `visitor` gets the position, the time in microseconds, the command, the reply and the events of each step.
 #[pyfunction]
 pub fn replay_archive(
     path: PathBuf,
     adapter: Bound<'_, PyAny>,
     points: (Option<String>, Option<String>, Option<String>),
     condition: Option<Bound<'_, PyAny>>,
+    visitor: Option<Bound<'_, PyAny>>,
 ) -> PyResult<Option<LastValue>> {
     let (mut replay, (after, until, before)) = (Replay::new(path), points);
     if let Some(text) = after {
@@ -35,9 +38,11 @@ pub fn replay_archive(
             replay.before(position.map_err(|error| PyValueError::new_err(format!("{text:?}: {error}")))?);
     }
     let (py, machine, condition) = (adapter.py(), Machine::new(adapter)?, condition.map(Held::new));
-    let run = move || match condition {
-        None => replay.run(machine).map(Some),
-        Some(condition) => replay.find(machine, |machine| {
+    let visitor = visitor.map(Held::new);
+    let run = move || match (condition, visitor) {
+        (None, None) => replay.run(machine).map(Some),
+        (None, Some(visitor)) => replay.for_each(machine, |step| visit(&visitor, &step)).map(Some),
+        (Some(condition), _) => replay.find(machine, |machine| {
             let holds = machine.inspect(|adapter| condition.bind(adapter.py()).call0()?.is_truthy());
             holds.unwrap_or_else(|| panic::resume_unwind(Box::new(())))
         }),
@@ -52,6 +57,15 @@ pub fn replay_archive(
             end.command,
         )
     }))
+}
+
+fn visit(visitor: &Held, step: &ReplayStep<'_, Machine>) {
+    let time =
+        step.time.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).map(|time| time.as_micros() as u64);
+    let events = Vec::from_iter(step.events.iter().map(fields));
+    let arguments = (step.position.to_string(), time, step.command, step.reply, events);
+    let visited = step.after.inspect(|adapter| visitor.bind(adapter.py()).call1(arguments).map(drop));
+    visited.unwrap_or_else(|| panic::resume_unwind(Box::new(())));
 }
 
 fn point(text: &str) -> PyResult<ReplayPoint> {

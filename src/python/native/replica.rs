@@ -114,6 +114,12 @@ impl Replica {
         fields.set_item("agreement", status.agreement.to_string())?;
         fields.set_item("lacks_time", status.lacks_time)?;
         fields.set_item("queued", status.queued)?;
+        fields.set_item("apply_time", status.apply_time.as_secs_f64())?;
+        fields.set_item("save_pause", status.save_pause.as_secs_f64())?;
+        fields.set_item("save_bytes", status.save_bytes)?;
+        fields.set_item("undone", status.undone)?;
+        fields.set_item("timers", status.timers)?;
+        fields.set_item("oldest_event_age", status.oldest_event_age.map(|age| age.as_secs_f64()))?;
         fields.set_item("version", status.version)?;
         fields.set_item("clock_offset", status.clock_offset.as_secs_f64())?;
         Ok(fields)

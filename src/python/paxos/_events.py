@@ -30,7 +30,7 @@ class Events:
     """A subscription from Replica.events(). Loop over it with `for` or `async for`.
 
     It gets each event with its prefix once, in their order, and never delays the service. If it falls behind
-    the events that the replica keeps, it raises EventsLost.
+    the events that the replica keeps in its files, it raises EventsLost.
     """
 
     def __init__(self, replica: Replica) -> None:

@@ -49,3 +49,15 @@ class ReplicaStatus:
     """Why it has ended, if it has."""
     transfer_error: str | None = None
     """Why it cannot hand its state to new replicas and backups, if it cannot. It keeps trying."""
+    apply_time: float = 0.0
+    """For how many seconds it has applied commands and timers since its start."""
+    save_pause: float = 0.0
+    """For how many seconds calls have waited while the last save copied the state."""
+    save_bytes: int = 0
+    """The length of the last snapshot that it has written since its start."""
+    undone: int = 0
+    """How many commands and timers it has undone since its start, after a failure or a late rejection."""
+    timers: int = 0
+    """How many timers are set."""
+    oldest_event_age: float | None = None
+    """The least age in seconds of the oldest event after which a subscriber can resume here."""

@@ -83,15 +83,15 @@ impl Calls {
     /// Answers the reads that the learner has confirmed. The replica must be
     /// [current](crate::Replica::is_current), and have applied all delivered values.
     pub fn complete_reads(&mut self, now: Nanos, learner: &Learner) {
-        self.complete_reads_below(learner.confirmed_reads(), now, learner);
+        self.complete_reads_below(learner.confirmed_reads(), now, learner.session(learner.id()));
     }
 
     /// The same for the confirmed reads below this id, for which the state has all values.
-    pub(crate) fn complete_reads_below(&mut self, until: CallId, now: Nanos, learner: &Learner) {
+    pub(crate) fn complete_reads_below(&mut self, until: CallId, now: Nanos, session: &Session) {
         while let Some(&Read { id, follows: Some(values), .. }) = self.reads.front()
             && id < until
             && !self.briefing.awaits_time
-            && !self.read_state.awaits_values(now, values, learner.session(learner.id()))
+            && !self.read_state.awaits_values(now, values, session)
         {
             self.answer_first_read();
         }

@@ -1,13 +1,16 @@
-//! The subscribers of one replica, and the copy of the tail that they read.
+//! The subscribers of one replica, the copy of the tail that they read, and the files behind it.
 //!
 //! A subscriber has no queue. It points at the next event that it wants, or else it is *idle*, and is filed
-//! under its prefix. So an event costs nothing for a subscriber that does not want it or that has stalled,
-//! and a subscriber is lost only when the tail drops an event that it wants.
+//! under its prefix. So an event costs nothing for a subscriber that does not want it or that has stalled.
+//! The copy drops an event only after [`EventBoard::flush`] has written it.
 
+use super::files::{EventFiles, EventStorage};
 use super::{EventId, EventRecord, EventTail};
-use alloc::collections::{BTreeMap, BTreeSet};
+use alloc::collections::{BTreeMap, BTreeSet, VecDeque};
+use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
+use core::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use core::task::Waker;
 
 /// Where a subscriber begins.
@@ -18,24 +21,34 @@ pub enum EventStart {
     Now,
     /// With the event that follows this one.
     After(EventId),
-    /// With the oldest event that is kept.
+    /// With the oldest event from which the replica has all later ones.
     Oldest,
-    /// With up to this many of the newest events that it wants.
+    /// With up to this many of the newest events that it wants, among those that the replica has in memory.
     Last(usize),
 }
 
-/// The tail lacks events that the subscriber would get next.
+/// The replica lacks events that the subscriber would get next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventsLost;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct SubscriberId(u64);
+pub(super) struct SubscriberId(u64);
 
 #[derive(Default)]
 pub struct EventBoard {
     tail: EventTail,
-    /// The board numbers its events. This is the number of the oldest.
+    /// The board numbers its events. These are the numbers of the oldest, of the first that the service's own tail
+    /// has, and of the first that is in no file.
     first: u64,
+    kept: u64,
+    written: u64,
+    /// The events below each number had come by that second since 1970.
+    arrivals: VecDeque<(u64, u64)>,
+    pub(super) files: EventFiles,
+    /// How often the files were cut. A reader then drops the block that it holds.
+    pub(super) cuts: Arc<AtomicU64>,
+    /// While nobody may see the events: the last one that they could see.
+    hidden_after: Option<EventId>,
     subscribers: BTreeMap<SubscriberId, Subscriber>,
     subscribed: u64,
     /// By the length of the prefix, so that a key needs one search for each length in use.
@@ -48,50 +61,119 @@ struct Subscriber {
     prefix: Arc<str>,
     /// `None`: it is idle.
     next: Option<NextEvent>,
+    /// It wants no event from this number on.
+    end: u64,
     waker: Option<Waker>,
 }
 
 #[derive(Clone, Copy)]
 struct NextEvent {
-    number: u64,
+    /// `None`: the subscriber must look for its id, in the files or in the tail.
+    number: Option<u64>,
     follows: EventId,
 }
 
+/// What [`EventBoard::take`] has for a subscriber.
+pub(super) enum Taken {
+    Event(Arc<EventRecord>),
+    Nothing,
+    End,
+    /// The subscriber must look for this id.
+    Behind(EventId),
+}
+
 impl EventBoard {
-    /// The id of the newest event.
-    pub fn last(&self) -> EventId {
-        self.tail.last()
+    /// Begins with the tail of the stored state, if there is one. The files take at most `limit` bytes.
+    pub fn open(storage: &dyn EventStorage, limit: u64, stored: Option<&EventTail>) -> EventBoard {
+        let mut board = EventBoard { files: EventFiles::open(storage, limit), ..EventBoard::default() };
+        match stored {
+            Some(tail) => board.replace(storage, tail),
+            None => board.clear(storage),
+        }
+        board
     }
 
-    /// Catches up with the service's tail, after a value or after a restored snapshot.
+    /// The id of the newest event that subscribers may see.
+    pub fn last(&self) -> EventId {
+        self.hidden_after.unwrap_or(self.tail.last())
+    }
+
+    /// Takes the events of the value that the service has just applied.
     pub fn publish(&mut self, tail: &EventTail) {
-        let Some(news) = tail.after(self.last()) else { return self.replace(tail) };
-        for event in news {
+        for event in tail.after(self.tail.last()).expect("a tail keeps the events of its last value") {
             self.alert(&event.content.key);
             self.tail.push(Arc::clone(event));
         }
-        while self.tail.events.len() > tail.events.len() {
-            self.tail.drop_oldest();
-            self.first += 1;
+        self.kept = self.end().saturating_sub(tail.events.len() as u64);
+        self.drop_written();
+    }
+
+    /// Takes the tail of a state that the service has loaded.
+    pub fn restore(&mut self, storage: &dyn EventStorage, tail: &EventTail, now: u64) {
+        if tail.after(self.tail.last()).is_some() {
+            return self.publish(tail);
+        }
+        self.write_until(storage, self.end(), now);
+        self.replace(storage, tail);
+    }
+
+    /// Forgets all events, because they may be those of another history.
+    pub fn clear(&mut self, storage: &dyn EventStorage) {
+        self.files.remove_from(storage, 0);
+        self.replace(storage, &EventTail::default());
+    }
+
+    /// Subscribers wait while the state may be wrong, or has gone back. They then go on after their last ids.
+    pub fn set_hidden(&mut self, is_hidden: bool) {
+        let hidden_after = is_hidden.then(|| self.last());
+        if core::mem::replace(&mut self.hidden_after, hidden_after).is_some() && !is_hidden {
+            self.wake_all();
         }
     }
 
-    /// The replica must have caught up, or it would take the id of a newer event for a lost one.
-    pub fn subscribe(&mut self, prefix: &str, start: EventStart) -> Result<SubscriberId, EventsLost> {
-        let index = match start {
-            EventStart::Now | EventStart::Last(0) => self.tail.events.len(),
-            EventStart::After(id) => self.tail.index_after(id).ok_or(EventsLost)?,
-            EventStart::Oldest => 0,
-            EventStart::Last(count) => self.matches(prefix, 0).nth_back(count - 1).unwrap_or(0),
-        };
-        self.subscribed += 1;
-        let id = SubscriberId(self.subscribed);
-        self.subscribers.insert(id, Subscriber { prefix: prefix.into(), next: None, waker: None });
-        self.seek(id, index);
-        Ok(id)
+    /// Writes the events that have left the service's tail, once they fill a file. `now` is in seconds since 1970.
+    pub fn flush(&mut self, storage: &dyn EventStorage, now: u64) {
+        self.note_arrivals(now);
+        if self.kept > self.written && self.tail.bytes >= self.files.file_bytes() {
+            self.write_until(storage, self.kept, now);
+        }
     }
 
-    pub fn unsubscribe(&mut self, id: SubscriberId) {
+    /// Writes all those events. Returns the files that must be durable before a snapshot of this state counts.
+    pub fn flush_for_save(&mut self, storage: &dyn EventStorage, now: u64) -> Vec<String> {
+        self.write_until(storage, self.kept, now);
+        self.files.take_unsynced()
+    }
+
+    /// When the replica had the event at [`EventStart::Oldest`] at the latest.
+    pub fn oldest_time(&self) -> Option<u64> {
+        let first_file = self.files.first_before(self.last_written());
+        first_file.map(|file| file.time).or(self.arrival(self.first))
+    }
+
+    pub fn wake_all(&mut self) {
+        self.due.extend(self.subscribers.values_mut().filter_map(|subscriber| subscriber.waker.take()));
+    }
+
+    pub(super) fn subscribe(&mut self, prefix: Arc<str>, start: EventStart) -> SubscriberId {
+        let follows = match start {
+            EventStart::Now | EventStart::Last(0) => self.last(),
+            EventStart::After(id) => id,
+            EventStart::Oldest => {
+                let first = self.files.first_before(self.last_written()).map(|file| file.follows);
+                first.filter(|id| self.tail.index_after(*id).is_none()).unwrap_or(self.tail.floor)
+            }
+            EventStart::Last(count) => {
+                self.tail.id_before(self.matches(&prefix, 0).nth_back(count - 1).unwrap_or(0))
+            }
+        };
+        self.subscribed += 1;
+        let (id, next) = (SubscriberId(self.subscribed), Some(NextEvent { number: None, follows }));
+        self.subscribers.insert(id, Subscriber { prefix, next, end: u64::MAX, waker: None });
+        id
+    }
+
+    pub(super) fn unsubscribe(&mut self, id: SubscriberId) {
         let Some(Subscriber { prefix, .. }) = self.subscribers.remove(&id) else { return };
         if let Some(prefixes) = self.idle.get_mut(&prefix.len())
             && let Some(ids) = prefixes.get_mut(&prefix)
@@ -103,37 +185,92 @@ impl EventBoard {
         }
     }
 
-    /// Takes the subscriber's next event, if there is one.
-    pub fn take(&mut self, id: SubscriberId) -> Result<Option<Arc<EventRecord>>, EventsLost> {
-        let Some(index) = self.next_index(id)? else { return Ok(None) };
-        self.seek(id, index + 1);
-        Ok(Some(Arc::clone(&self.tail.events[index])))
+    pub(super) fn is_hidden(&self) -> bool {
+        self.hidden_after.is_some()
     }
 
-    /// Whether [`EventBoard::take`] has an event or an error. If not, the waker is due once it has.
-    pub fn watch(&mut self, id: SubscriberId, waker: &Waker) -> bool {
-        let subscriber = self.subscriber(id);
-        subscriber.waker = subscriber.next.is_none().then(|| waker.clone());
-        subscriber.next.is_some()
+    /// Lets a subscriber that is [behind](Taken::Behind) go on in the tail, after this event.
+    pub(super) fn resume(&mut self, id: SubscriberId, after: EventId) -> Result<(), EventsLost> {
+        let index = self.tail.index_after(after).ok_or(EventsLost)?;
+        self.seek(id, index);
+        Ok(())
     }
 
-    /// How many events the subscriber could take now.
-    pub fn backlog(&self, id: SubscriberId) -> Result<usize, EventsLost> {
-        Ok(self.next_index(id)?.map_or(0, |index| self.matches(&self.subscribers[&id].prefix, index).count()))
+    /// Has a subscriber that reads the tail end with this event, or at once if the tail lacks that.
+    pub(super) fn set_end(&mut self, id: SubscriberId, last: EventId) {
+        self.subscriber(id).end = self.tail.index_after(last).map_or(0, |index| self.first + index as u64);
+    }
+
+    pub(super) fn take(&mut self, id: SubscriberId) -> Taken {
+        let Subscriber { next, end, .. } = self.subscribers[&id];
+        match next {
+            _ if self.is_hidden() => Taken::Nothing,
+            None if end == u64::MAX => Taken::Nothing,
+            None => Taken::End,
+            Some(NextEvent { number: Some(number), .. }) if number >= end => Taken::End,
+            Some(NextEvent { number: Some(number), .. }) if number >= self.first => {
+                let index = (number - self.first) as usize;
+                self.seek(id, index + 1);
+                Taken::Event(Arc::clone(&self.tail.events[index]))
+            }
+            Some(NextEvent { follows, .. }) => Taken::Behind(follows),
+        }
+    }
+
+    /// Whether [`EventBoard::take`] may have something. If not, the waker is due once it has.
+    pub(super) fn watch(&mut self, id: SubscriberId, waker: &Waker) -> bool {
+        let (is_hidden, subscriber) = (self.is_hidden(), self.subscriber(id));
+        let is_ready = subscriber.next.is_some() && !is_hidden;
+        subscriber.waker = (!is_ready).then(|| waker.clone());
+        is_ready
     }
 
     /// The newest id after which the subscriber can resume without missing an event.
-    pub fn bookmark(&self, id: SubscriberId) -> EventId {
+    pub(super) fn bookmark(&self, id: SubscriberId) -> EventId {
         self.subscribers[&id].next.map_or(self.last(), |next| next.follows)
     }
 
-    pub fn wake_all(&mut self) {
-        self.due.extend(self.subscribers.values_mut().filter_map(|subscriber| subscriber.waker.take()));
+    /// The number of the next event.
+    fn end(&self) -> u64 {
+        self.first + self.tail.events.len() as u64
     }
 
-    fn next_index(&self, id: SubscriberId) -> Result<Option<usize>, EventsLost> {
-        let Some(next) = self.subscribers[&id].next else { return Ok(None) };
-        Ok(Some(next.number.checked_sub(self.first).ok_or(EventsLost)? as usize))
+    fn last_written(&self) -> EventId {
+        self.tail.id_before((self.written - self.first) as usize)
+    }
+
+    /// Writes whole files until they have the events below this number.
+    fn write_until(&mut self, storage: &dyn EventStorage, end: u64, now: u64) {
+        while self.written < end && self.files.file_bytes() > 0 {
+            let start = (self.last_written(), self.arrival(self.written).unwrap_or(now));
+            let events = self.tail.events.range((self.written - self.first) as usize..);
+            self.written += self.files.append(storage, start, events.map(|event| &**event)) as u64;
+        }
+        self.files.trim(storage);
+        self.drop_written();
+    }
+
+    fn drop_written(&mut self) {
+        if self.files.file_bytes() == 0 {
+            self.written = self.written.max(self.kept);
+        }
+        while self.first < self.kept.min(self.written) {
+            self.tail.drop_oldest();
+            self.first += 1;
+        }
+    }
+
+    fn note_arrivals(&mut self, now: u64) {
+        let (first, end) = (self.first, self.end());
+        while self.arrivals.pop_front_if(|(below, _)| *below <= first).is_some() {}
+        if self.arrivals.back().map_or(first, |(below, _)| *below) < end {
+            self.arrivals.pop_back_if(|(_, time)| *time == now);
+            self.arrivals.push_back((end, now));
+        }
+    }
+
+    fn arrival(&self, number: u64) -> Option<u64> {
+        self.arrivals.iter().find(|(below, _)| number < *below).map(|(_, time)| *time)
     }
 
     /// Points a subscriber at the first event that it wants from this index on, or makes it idle.
@@ -167,13 +304,17 @@ impl EventBoard {
         }
     }
 
-    /// Takes a tail that does not continue the present one. Any subscriber may have missed an event.
-    fn replace(&mut self, tail: &EventTail) {
-        let gap = self.pointer(self.tail.events.len());
-        for subscriber in self.subscribers.values_mut() {
-            subscriber.next.get_or_insert(gap);
+    /// Takes a tail that does not continue the present one. Each subscriber must then look for its id.
+    fn replace(&mut self, storage: &dyn EventStorage, tail: &EventTail) {
+        self.cuts.fetch_add(1, Relaxed);
+        self.files.cut_after(storage, tail.floor);
+        self.files.trim(storage);
+        let last = self.last();
+        for Subscriber { next, .. } in self.subscribers.values_mut() {
+            *next = Some(NextEvent { number: None, follows: next.map_or(last, |next| next.follows) });
         }
-        (self.tail, self.first) = (tail.clone(), gap.number + 1);
+        (self.tail, self.first, self.kept, self.written) = (tail.clone(), 0, 0, 0);
+        self.arrivals.clear();
         self.idle.clear();
         self.wake_all();
     }
@@ -184,7 +325,7 @@ impl EventBoard {
     }
 
     fn pointer(&self, index: usize) -> NextEvent {
-        NextEvent { number: self.first + index as u64, follows: self.tail.id_before(index) }
+        NextEvent { number: Some(self.first + index as u64), follows: self.tail.id_before(index) }
     }
 
     fn subscriber(&mut self, id: SubscriberId) -> &mut Subscriber {

@@ -1,4 +1,4 @@
-//! The values that a replica has read, and may not apply before a verdict.
+//! The values that a replica has read, and may not apply before a verdict or a stamp.
 
 use crate::limits::FAILURE_BACKLOG;
 use crate::protocol::safety::value_list::{Position, ValueOrigin};

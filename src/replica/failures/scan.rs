@@ -50,10 +50,15 @@ impl Replica {
             self.failures.scan = if is_done { Scan::Done } else { Scan::Unbegun };
         }
         if is_done {
-            self.reopen = Some(self.prefix.last.map_or(Position::START, Position::next));
-            (self.prefix.until, self.has_fetched) = (None, self.has_fetched || self.prefix.last.is_some());
+            self.read_again();
         }
         is_done.then_some(Action::Turn)
+    }
+
+    /// Has a new learner deliver the values that the backlog has dropped.
+    pub(super) fn read_again(&mut self) {
+        self.reopen = Some(self.prefix.last.map_or(Position::START, Position::next));
+        (self.prefix.until, self.has_fetched) = (None, self.has_fetched || self.prefix.last.is_some());
     }
 
     /// Whether no step in the state of a replay can become void, because no vote lies ahead and none will come.

@@ -5,7 +5,7 @@
 
 use super::contract::ShapeRecord;
 use super::identity::Label;
-use super::{FIRST_VERSION, Machine, Service, Unsupported};
+use super::{FIRST_VERSION, Machine, Service, Switches, Unsupported};
 use crate::envelope::{put_bytes, put_numbers, take_bytes, take_number};
 use crate::events::EventTail;
 use crate::protocol::Nanos;
@@ -19,6 +19,9 @@ use alloc::vec::Vec;
 
 /// Records of changes may take this many bytes, however short the whole is.
 const CHANGES_MIN: usize = if cfg!(test) { 1 << 10 } else { 256 << 10 };
+
+/// From level 7 on, this stands in place of the shape while a typed service has only skipped values.
+const UNUSED: [u8; 24] = [0xfb; 24];
 
 const WHOLE: u64 = 0;
 const CHANGES: u64 = 1;
@@ -38,6 +41,7 @@ pub(super) struct Changes {
 struct Bookkeeping {
     label: Label,
     shape: Option<ShapeRecord>,
+    is_unused: bool,
     events: EventTail,
     now: Nanos,
     timers: Timers,
@@ -108,7 +112,8 @@ impl<M: Machine> Service<M> {
         let mut bookkeeping = Bookkeeping::parse(bookkeeping).ok_or_else(unknown)?;
         self.identity.check_stored(bookkeeping.label).map_err(unsupported)?;
         self.machine.set_service_version(bookkeeping.label.version.max(self.identity.lowest));
-        self.adopt(bookkeeping.shape.take()).map_err(unsupported)?;
+        self.adopt(bookkeeping.shape.take(), bookkeeping.label.version.max(FIRST_VERSION))
+            .map_err(unsupported)?;
         self.batches.open();
         self.steps = Default::default();
         self.machine.restore(state)?;
@@ -185,6 +190,9 @@ impl<M: Machine> Service<M> {
         if label != Label::NONE || self.timeline.is_some() || is_of_level_4 {
             label.write(&mut front);
             self.write_shape(&mut front);
+            if self.is_unused && self.switches.has_level_7 && label.name.is_named() {
+                front.extend_from_slice(&UNUSED);
+            }
         }
         let (events, replies) = (EventTail::clone(&self.events), self.replies.clone());
         let timers = self.machine.timers().cloned().unwrap_or_default();
@@ -192,7 +200,11 @@ impl<M: Machine> Service<M> {
     }
 
     fn install(&mut self, bookkeeping: Bookkeeping) -> Result<(), Unsupported> {
-        let Bookkeeping { label, events, now, timers, replies, timeline, .. } = bookkeeping;
+        let Bookkeeping { label, is_unused, events, now, timers, replies, timeline, .. } = bookkeeping;
+        self.is_unused = is_unused;
+        if is_unused {
+            self.switch(Switches { has_level_7: true, ..self.switches });
+        }
         *self.events = events;
         self.has_taken_name = label.name != self.identity.name;
         self.awaits_name = self.has_taken_name && self.active_shape().is_some();
@@ -216,10 +228,12 @@ impl Bookkeeping {
     fn parse(mut bytes: &[u8]) -> Option<Bookkeeping> {
         let (from, timeline) = (&mut bytes, None);
         let label = Label::read(from).unwrap_or(Label::NONE);
-        let (shape, events) = (ShapeRecord::read(from), EventTail::read(from)?);
+        let shape = ShapeRecord::read(from);
+        let is_unused = from.strip_prefix(&UNUSED).inspect(|rest| *from = rest).is_some();
+        let events = EventTail::read(from)?;
         if from.is_empty() {
             let (timers, replies) = Default::default();
-            return Some(Bookkeeping { label, shape, events, now: 0, timers, replies, timeline });
+            return Some(Bookkeeping { label, shape, is_unused, events, now: 0, timers, replies, timeline });
         }
         let (now, timers, mut replies) = (take_number(from)?, Timers::read(from)?, Replies::read(from)?);
         let timeline = match from.is_empty() {
@@ -227,7 +241,16 @@ impl Bookkeeping {
             false => Some(replies.read_ids(from).and_then(|()| Timeline::read(from))?),
         };
         replies.read_scopes(from);
-        from.is_empty().then_some(Bookkeeping { label, shape, events, now, timers, replies, timeline })
+        from.is_empty().then_some(Bookkeeping {
+            label,
+            shape,
+            is_unused,
+            events,
+            now,
+            timers,
+            replies,
+            timeline,
+        })
     }
 
     /// Returns what these records amount to, and the position of the last.

@@ -166,7 +166,7 @@ impl<M: Machine> Service<M> {
         let Switches { has_level_7, undoes_rejections } = self.switches;
         let undoes_rejections = self.active_shape().map_or(has_level_7, |_| undoes_rejections);
         let outcomes = self.outcomes;
-        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes, undoes_rejections }))?;
+        self.adopt(Some(ShapeRecord { shape: shape.into(), origin, outcomes, undoes_rejections }), version)?;
         let replayed = self.contract.as_ref().filter(|_| !self.is_restored);
         let problem = replayed
             .and_then(|contract| contract.active.as_ref()?.rules.find_other_start(&mut self.compared_parts));
@@ -205,15 +205,19 @@ impl<M: Machine> Service<M> {
     pub(super) fn forget_shape(&mut self) -> Result<(), Unsupported> {
         let Some(&ActiveShape { origin, .. }) = self.active_shape() else { return Ok(()) };
         let (outcomes, undoes_rejections) = (self.outcomes, self.switches.has_level_7);
-        self.adopt(Some(ShapeRecord { shape: Box::default(), origin, outcomes, undoes_rejections }))
+        self.adopt(
+            Some(ShapeRecord { shape: Box::default(), origin, outcomes, undoes_rejections }),
+            self.version,
+        )
     }
 
-    /// Has the state machine follow this record, or none.
-    pub(super) fn adopt(&mut self, record: Option<ShapeRecord>) -> Result<(), Unsupported> {
+    /// Has the state machine follow this record, or none, while this version is active.
+    pub(super) fn adopt(&mut self, record: Option<ShapeRecord>, version: u32) -> Result<(), Unsupported> {
         let Some(contract) = &self.contract else { return Ok(()) };
         self.steps.end_journal();
-        let rules = self.machine.adopt_shape(record.as_ref().map(|record| &*record.shape));
+        let rules = self.machine.adopt_shape(record.as_ref().map(|record| &*record.shape), version);
         let rules = rules.map_err(|reason| Unsupported::Release(reason.into()))?;
+        self.is_unused &= record.is_none();
         self.outcomes = record.as_ref().map_or(0, |record| record.outcomes);
         let undoes_rejections = record.as_ref().is_some_and(|record| record.undoes_rejections);
         let active = record.zip(rules).map(|(ShapeRecord { shape, origin, .. }, rules)| ActiveShape {

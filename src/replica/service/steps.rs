@@ -4,7 +4,7 @@
 //! the hash of outcomes change only after a value's last callback, so they need no copy. The table of replies keeps
 //! the date and the scope of the value, which it would get again. So the state must not be saved before that value.
 
-use super::{Machine, Service};
+use super::{Machine, Service, Stamp};
 use crate::limits::REJECTIONS;
 use crate::protocol::Nanos;
 use crate::protocol::safety::value_list::ValueOrigin;
@@ -35,6 +35,8 @@ pub struct Step {
 pub struct Steps {
     /// The steps of the next value that the log has declared void, with their replies.
     pub void: Vec<(Step, Box<[u8]>)>,
+    /// The later stamp that dates the next value, if that [needs one](Service::undated_number).
+    pub stamp: Option<Stamp>,
     /// The number of the step whose callback runs. After a panic it is the one that failed.
     pub(crate) running: Option<u64>,
     /// The latest commands that the service has rejected.

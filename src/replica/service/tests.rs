@@ -122,13 +122,21 @@ impl Machine for Alarm {
         self.is_typed.then(|| [1].into())
     }
 
-    fn adopt_shape(&mut self, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+    fn is_undecodable(reply: &[u8]) -> bool {
+        reply == [1] // Only the first command.
+    }
+
+    fn adopt_shape(&mut self, _: Option<&[u8]>, _: u32) -> Result<Option<Box<dyn CommandRules>>, String> {
         Ok(Some(Box::new(NoRules)))
     }
 }
 
 fn timed() -> Service<Alarm> {
     Service::new(Alarm { timers: Some(Timers::default()), ..Alarm::default() }).unwrap()
+}
+
+pub(crate) fn idle() -> Service<impl Machine> {
+    Service::new(Alarm::default()).unwrap()
 }
 
 impl Service<Alarm> {
@@ -463,4 +471,38 @@ fn rejections_are_undone_from_the_first_shape_or_the_next_upgrade_at_level_7_on(
     let note = Some(ShapeNote::Declares(Declaration { service, version: 2, replaces }));
     assert!(!send_at(7, &mut old, Envelope { note, ..declaration }), "another shape is no new version");
     assert!(send_at(7, &mut old, third));
+}
+
+/// That of a value of level 7.
+const LIVE: ValueOrigin = ValueOrigin { position: Position { digest: 1, ..Position::START }, ..ORIGIN };
+
+#[test]
+fn a_plain_command_runs_at_the_time_of_a_time_tick_or_of_a_stamp_whose_sender_had_applied_it() {
+    let stamp = |seen, command| {
+        let context = Some(Context { seen, ..Context::default() });
+        let tick = Envelope { time: Some(50), tick: Some(0), context, command, ..Envelope::default() };
+        Stamp::read(&ORIGIN, &tick.seal(ORIGIN.session, ORIGIN.sequence)).unwrap()
+    };
+    let mut service = timed();
+    assert_eq!([ORIGIN, LIVE].map(|origin| service.undated_number(&origin, &[1, 5])), [None, Some(0)]);
+    assert_eq!(idle().undated_number(&LIVE, &[1, 5]), None);
+    let stamps = [stamp(0, b""), stamp(1, b""), stamp(0, TIME_TICK)];
+    assert_eq!(stamps.map(|stamp| stamp.dates(0)), [false, true, true]);
+    service.steps.stamp = Some(stamps[2]);
+    service.apply(&LIVE, &[1, 5], &mut Vec::new()).unwrap().unwrap();
+    assert_eq!(service.machine.timers.unwrap().now(), Duration::from_nanos(50));
+}
+
+#[test]
+fn a_service_is_unused_until_it_applies_a_command_and_only_a_snapshot_of_level_7_says_so() {
+    let new = || Service::new(Alarm { is_typed: true, name: Some("shop"), ..Alarm::default() }).unwrap();
+    for (origin, commands, expected) in
+        [(LIVE, 1, [true; 2]), (LIVE, 2, [false; 2]), (ORIGIN, 1, [true, false])]
+    {
+        let (mut service, mut restored) = (new(), new());
+        (0..commands).for_each(|_| service.apply(&origin, b"", &mut Vec::new()).unwrap().unwrap());
+        restored.restore(&service.bookkeeping(), &mut &b""[..]).unwrap();
+        assert_eq!([service.needs().is_unused, restored.needs().is_unused], expected);
+        assert_eq!(restored.bookkeeping(), service.bookkeeping());
+    }
 }

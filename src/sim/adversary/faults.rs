@@ -28,7 +28,7 @@ pub(crate) enum Area {
 }
 
 /// All kinds, with their names. Each run has some of them, and always the last one.
-pub(crate) const FAULTS: [(&str, Area, Move); 66] = [
+pub(crate) const FAULTS: [(&str, Area, Move); 67] = [
     ("acceptors fail during a campaign", Area::Leaders, Adversary::campaign_is_disturbed),
     ("leaders change while packets are lost", Area::Leaders, Adversary::leaders_change_under_loss),
     ("proposals are left behind", Area::Leaders, Adversary::proposals_are_orphaned),
@@ -58,6 +58,7 @@ pub(crate) const FAULTS: [(&str, Area, Move); 66] = [
     ("a copy of a disk is recovered", Area::Disks, Adversary::restart_is_rehearsed),
     ("a disk fills up", Area::Disks, Adversary::disk_fills_up),
     ("an acceptor crashes at each write", Area::Disks, Adversary::acceptor_keeps_crashing),
+    ("an acceptor crashes while writes overlap", Area::Disks, Adversary::overlap_is_cut_short),
     ("all power is cut", Area::Disks, Adversary::all_power_is_cut),
     ("another client submits", Area::Sessions, Adversary::client_arrives),
     ("a client restarts or ends", Area::Sessions, Adversary::client_restarts),

@@ -4,9 +4,9 @@ use super::Adversary;
 use crate::world::World;
 
 impl Adversary {
-    /// All links get another rate, or the one to a single receiver does.
+    /// All links get another rate, or the one to a single receiver does. Some rates are lower than supported.
     pub(super) fn links_are_narrow(&mut self, world: &World) {
-        let (rate, queue) = (self.chance.pick(&[5, 20, 100]), self.queue_kib());
+        let (rate, queue) = (self.chance.pick(&[2, 5, 20, 100]), self.queue_kib());
         let whose = match self.chance.percent(70) {
             true => "links carry".to_owned(),
             false => format!("{} receives", self.anybody(world)),
@@ -21,11 +21,11 @@ impl Adversary {
         self.say(format!("expect proposer 1 leads within {}ms", 300 * suspect));
         self.wait_out(2 * suspect);
         self.say("begin counting");
-        self.next_client("2000 values of 1300 bytes");
+        self.next_client("4000 values of 1300 bytes");
         self.cluster.is_long = true;
         let (rates, queue) = match self.chance.percent(25) {
-            true => (&[5, 8][..], "a policer".to_owned()),
-            false => (&[2, 3, 5, 8][..], format!("{} KiB", self.queue_kib())),
+            true => (&[10, 16][..], "a policer".to_owned()),
+            false => (&[10, 11, 13, 16][..], format!("{} KiB", self.queue_kib())),
         };
         for _ in 0..2 {
             let rate = self.chance.pick(rates);

@@ -3,7 +3,7 @@
 use super::Checked;
 use crate::failure::hold;
 use paxos_core::journal::frame::FrameHeader;
-use paxos_core::journal::{LogRecord, PeerMark};
+use paxos_core::journal::{LogRecord, PeerMark, SECTOR, SegmentSource};
 use paxos_core::protocol::safety::membership::Membership;
 use paxos_core::protocol::safety::memory::Memory;
 use paxos_core::protocol::safety::quorum::lives;
@@ -34,6 +34,10 @@ pub struct Shadow {
     voters_epoch: u16,
     /// By acceptor: the most that it has heard from that one.
     marks: BTreeMap<u16, PeerMark>,
+    /// The number of the frame that has counted last.
+    last_frame: u64,
+    /// By number: the frames that are synced before the one that they follow, each with its segment.
+    early: BTreeMap<u64, (u64, Vec<u8>)>,
 }
 
 impl Shadow {
@@ -45,7 +49,7 @@ impl Shadow {
     }
 
     /// These bytes of a segment are durable. A frame counts for nothing if it is not whole, or if an
-    /// earlier use of the file has left any of its sectors.
+    /// earlier use of the file has left any of its sectors. One that overlaps others counts only after them.
     pub fn synced(&mut self, segment: u64, bytes: &[u8]) {
         let Some(header) = FrameHeader::find(bytes, self.epoch) else { return };
         let Ok(condition) = header.records(bytes, |_, _| ()) else { return };
@@ -53,6 +57,32 @@ impl Shadow {
         {
             return;
         }
+        let number = header.number.get();
+        if header.durable_until(bytes) < number && number != self.last_frame + 1 {
+            self.early.insert(number, (segment, bytes[..header.length.get() as usize].to_vec()));
+            return;
+        }
+        self.count(bytes);
+        while let Some((_, next)) = self.early.remove(&(self.last_frame + 1)) {
+            self.count(&next);
+        }
+    }
+
+    /// A start has recovered this disk. A frame behind a gap must be erased by now, or else remembered.
+    pub fn recovered(&mut self, disk: &mut impl SegmentSource) {
+        for (segment, frame) in core::mem::take(&mut self.early).into_values() {
+            if disk
+                .read(segment)
+                .is_ok_and(|bytes| bytes.chunks(SECTOR).any(|sector| *sector == frame[..SECTOR]))
+            {
+                self.count(&frame);
+            }
+        }
+    }
+
+    fn count(&mut self, bytes: &[u8]) {
+        let header = FrameHeader::find(bytes, self.epoch).expect("the frame is whole");
+        self.last_frame = header.number.get();
         let _ = header.records(bytes, |_, record| match record {
             LogRecord::Promised { ballot } => self.promised = self.promised.max(ballot),
             LogRecord::Accepted { instance, ballot, decided, .. } => {

@@ -7,7 +7,7 @@ use crate::chance::{Chance, mix};
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::{Position, ValueOrigin};
 use paxos_replica::envelope::Envelope;
-use paxos_replica::service::{Step, Unsupported, ValueId};
+use paxos_replica::service::{Stamp, Step, Unsupported, ValueId};
 use paxos_replica::{Note, RequestId};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -73,6 +73,8 @@ struct Ordered {
     effects: [Vec<(Omissions, Effect)>; 2],
     /// What the first replica to apply it knew of the level.
     tags_keys_from: Option<u64>,
+    /// The later stamp with which a replica has applied it.
+    stamp: Option<Stamp>,
 }
 
 /// What the model knows of a replica's or a consumer's state.
@@ -268,6 +270,7 @@ impl Model {
                 value,
                 effects: Default::default(),
                 tags_keys_from: None,
+                stamp: None,
             });
         }
         *state = after;
@@ -287,6 +290,7 @@ impl Model {
     ) -> Result<Option<Effect>, Unsupported> {
         let ordered = &mut self.order[state.count - 1];
         ordered.tags_keys_from.get_or_insert(live.0.tags_keys_from);
+        ordered.stamp = ordered.stamp.or(live.0.steps.stamp);
         let Some(effect) = live.apply(origin, &ordered.value, ordered.input())? else { return Ok(None) };
         ordered.note_effect(live, &effect);
         self.compare(state.count - 1, live, &effect, who);
@@ -333,10 +337,21 @@ impl Model {
         live.0.machine.release.conduct = self.fix.unwrap_or_default();
         let void = self.ledger.void_steps(live.0.machine.service, origin.into());
         live.0.steps.void = void.map(|step| (step, REFUSED.into())).collect();
+        let number = live.0.undated_number(origin, value);
+        live.0.steps.stamp =
+            number.and_then(|number| self.stamps_after(at).find(|stamp| stamp.dates(number)));
         live.0.machine.rejects_early = true;
         let effect = live.apply(origin, value, ordered.input()).unwrap_or_else(|error| panic!("{error}"));
         live.0.machine.rejects_early = false;
         effect.expect("nothing fails in the fixed release")
+    }
+
+    fn stamps_after(&self, at: usize) -> impl Iterator<Item = Stamp> {
+        let cluster = self.order[at].place.0;
+        self.order[at + 1..]
+            .iter()
+            .take_while(move |later| later.place.0 == cluster)
+            .filter_map(|later| Stamp::read(&later.origin, &later.value))
     }
 
     /// The value at this index of the order, with the command that the state machine gets for it.
@@ -476,6 +491,14 @@ impl Model {
     /// A recovery or a restore keeps this many commands. The others may or may not come back.
     pub fn fork(&mut self, kept: usize) {
         self.pending.extend(self.order.drain(kept..).filter_map(|ordered| ordered.id));
+        // A plain command whose stamp is cut off gets another time. No state that is kept may hold it.
+        let lacks_stamp = |at: &usize| {
+            self.order[*at].stamp.is_some_and(|own| !self.stamps_after(*at).any(|one| one == own))
+        };
+        let undated = (0..kept).find(lacks_stamp).unwrap_or(kept);
+        self.order[undated..]
+            .iter_mut()
+            .for_each(|ordered| (ordered.effects, ordered.stamp) = Default::default());
         self.promised.clear();
         self.visible = kept;
         self.forks.push(kept);

@@ -470,7 +470,15 @@ impl Machine for Translator {
         self.release.is_typed.then(|| self.release.highest.to_be_bytes().into())
     }
 
-    fn adopt_shape(&mut self, recorded: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+    fn is_undecodable(reply: &[u8]) -> bool {
+        reply == UNDECODABLE
+    }
+
+    fn adopt_shape(
+        &mut self,
+        recorded: Option<&[u8]>,
+        _: u32,
+    ) -> Result<Option<Box<dyn CommandRules>>, String> {
         self.has_shape = recorded.is_some();
         let is_former = recorded
             .is_some_and(|shape| !shape.is_empty() && shape < &self.release.highest.to_be_bytes()[..]);

@@ -9,16 +9,26 @@ use crate::script::Moment;
 use core::net::SocketAddr;
 use paxos_core::driver::roster::is_proposal;
 use paxos_core::driver::{Receipt, Transmit};
+use paxos_core::journal::Append;
 use paxos_core::limits::{MS, US};
 use paxos_core::node::{DiskJob, Environment};
 use paxos_core::protocol::notice::CampaignCause;
-use paxos_core::protocol::{Notice, Outbox, Process, To};
-use wire::{Kind, Range, Role, flags};
+use paxos_core::protocol::{Nanos, Notice, Outbox, Process, To};
+use wire::{Kind, Role, flags};
 
 pub(super) struct Surroundings<'a> {
     pub world: &'a mut World,
     pub start: usize,
     pub io: &'a mut ProcessIo,
+}
+
+impl World {
+    /// When a journal thread begins a job that it gets now, and how long the node takes to hear of its end.
+    pub(super) fn draw_thread_delays(&mut self) -> (Nanos, Nanos) {
+        let World { now, chance, round_costs, .. } = self;
+        let longest = if round_costs.is_some() { US } else { chance.pick(&[50 * US, 50 * US, 2 * MS]) };
+        (*now + chance.below(longest), chance.below(longest / 2))
+    }
 }
 
 impl Surroundings<'_> {
@@ -76,8 +86,6 @@ impl Environment<Disk> for Surroundings<'_> {
     fn acted(&mut self, role: Role, process: &dyn Process, out: &mut Outbox) {
         let state = self.io.state(role);
         state.is_unchecked = true;
-        state.has_accepted =
-            out.journal().is_some_and(|frame| frame.contents().meets(Range::new(0, u64::MAX)));
         for notice in &out.take_notices() {
             match notice {
                 Notice::Member { how, .. } => state.admitted = Some(*how),
@@ -134,15 +142,22 @@ impl Environment<Disk> for Surroundings<'_> {
     }
 
     fn start_job(&mut self, mut job: DiskJob<Disk>) {
-        let World { now, chance, round_costs, .. } = self.world;
-        let longest = if round_costs.is_some() { US } else { chance.pick(&[50 * US, 50 * US, 2 * MS]) };
-        let (begun, return_time) = (*now + chance.below(longest), chance.below(longest / 2));
+        let (begun, return_time) = self.world.draw_thread_delays();
         let due = begun + if job.is_write() { job.medium().slow } else { 0 };
         if !job.is_write() {
             self.world.count("disk read");
         }
-        let has_accepted = self.io.state(Role::Acceptor).has_accepted;
-        let pending = PendingJob { job, has_run: false, has_accepted, begun, due, return_time };
-        assert!(self.io.job.replace(pending).is_none(), "an acceptor has two jobs");
+        let pending = PendingJob { job, has_run: false, begun, due, return_time };
+        assert!(self.io.disk_due().is_none(), "a job runs beside another write or read");
+        self.io.job = Some(pending);
+    }
+
+    /// A process may lack a thread or a descriptor.
+    fn reserve_append(&mut self, _: &Disk, _: u64) -> bool {
+        !self.world.chance.once_in(100)
+    }
+
+    fn start_append(&mut self, append: Append, disk: &Disk) {
+        self.world.begin_append(self.io, disk, append);
     }
 }

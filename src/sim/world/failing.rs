@@ -173,6 +173,7 @@ impl World {
         self.service.model.restore(&mut replica.live, &image, "a replica that has reloaded");
         replica.failures = FailureRecord { shown: replica.failures.shown, ..FailureRecord::default() };
         replica.state = image.state;
+        replica.events.restore(&replica.live, true);
         replica.core.reloaded(local, stored, replica.live.0.needs());
         self.note("snapshot reloaded", (replica.id, image.state));
     }

@@ -40,10 +40,11 @@ impl World {
 
     /// Ends each process whose write has failed, so that the next sentence of a script can revive it.
     pub(crate) fn end_failed_writers(&mut self) -> Checked {
-        let has_failed =
-            |process: &Process| process.io.job.as_ref().is_some_and(|pending| pending.job.has_failed());
-        let failed: Vec<usize> =
-            self.running().filter(|(_, process)| has_failed(process)).map(|(start, _)| start).collect();
+        let failed: Vec<usize> = self
+            .running()
+            .filter(|(_, process)| process.io.has_failed_write())
+            .map(|(start, _)| start)
+            .collect();
         failed.into_iter().try_for_each(|start| self.bury(start, false))
     }
 
@@ -123,6 +124,9 @@ impl World {
             self.crash_replica(*replica, power);
         }
         let Some(me) = acceptor.map(|acceptor| acceptor.me) else { return Ok(()) };
+        if let Some(journal) = process.node.journal() {
+            self.interrupt_appends(process.io.appends, &mut journal.medium);
+        }
         let journal = match process.io.job {
             Some(mut pending) => {
                 // A process that died within its turn may have begun the job after its death.

@@ -206,6 +206,7 @@ impl World {
         let shadow = storage.shadows.entry(key).or_default();
         shadow.open(journal.epoch);
         journal.medium.take_synced(|synced, bytes| shadow.synced(synced.segment, bytes));
+        shadow.recovered(&mut journal.medium);
         journal.medium.take_time(); // a process that starts is not late
         let damaged = storage.damaged.get_mut(&key).map(core::mem::take);
         // Damage costs values, but what was promised and accepted is known, or all counts as lost.
@@ -276,10 +277,21 @@ impl World {
     pub(super) fn run_job(&mut self, id: u16, job: &mut DiskJob<Disk>) -> Nanos {
         let before = job.medium().written;
         job.run();
-        if let Some(costs) = self.round_costs.as_mut().filter(|_| job.is_write()) {
-            costs.writes.entry(id).or_default().push(job.medium().written - before);
+        if job.is_write() {
+            self.note_write(id, job.medium().written - before);
         }
-        let (disk, shadow) = (job.medium(), self.storage.shadows.entry(id).or_default());
+        self.note_synced(id, job.medium())
+    }
+
+    pub(super) fn note_write(&mut self, id: u16, bytes: u64) {
+        if let Some(costs) = &mut self.round_costs {
+            costs.writes.entry(id).or_default().push(bytes);
+        }
+    }
+
+    /// Tells the checker what this acceptor's disk has made durable. Returns how long its syncs took.
+    pub(super) fn note_synced(&mut self, id: u16, disk: &mut Disk) -> Nanos {
+        let shadow = self.storage.shadows.entry(id).or_default();
         disk.take_synced(|synced, bytes| shadow.synced(synced.segment, bytes));
         self.count_disk_events(disk);
         disk.take_time()
@@ -458,13 +470,17 @@ impl World {
         }
     }
 
-    /// The running write of this process takes no longer than a sync does from now on.
+    /// The running writes of this process take no longer than a sync does from now on.
     fn hasten_job(&mut self, start: usize, sync: Nanos) {
-        if let Some(pending) = self.processes[start].as_mut().and_then(|process| process.io.job.as_mut())
-            && let due = (pending.begun + pending.return_time + sync).max(self.now)
-            && due < pending.due
+        let Some(io) = self.processes[start].as_mut().map(|process| &mut process.io) else { return };
+        let before = io.disk_due();
+        let job = io.job.iter_mut().map(|job| (job.begun + job.return_time, &mut job.due));
+        for (begun, due) in job
+            .chain(io.appends.iter_mut().map(|append| (append.begun + append.return_time, &mut append.due)))
         {
-            pending.due = due;
+            *due = (begun + sync).max(self.now).min(*due);
+        }
+        if let Some(due) = io.disk_due().filter(|due| Some(*due) < before) {
             self.wake(start, due);
         }
     }

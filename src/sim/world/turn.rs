@@ -14,7 +14,7 @@ use paxos_core::node::Datagram;
 use paxos_core::protocol::Nanos;
 use paxos_core::protocol::safety::value_list::Position;
 use std::io::ErrorKind;
-use wire::Role;
+use wire::{ProcessId, Role};
 
 /// How long a turn keeps its process busy, and how much longer with each packet, nanoseconds.
 const TURN: Nanos = 2_000;
@@ -34,7 +34,7 @@ impl World {
         self.review_stops(start)?;
         let Some(process) = &self.processes[start] else { return Ok(()) };
         if let Some(next) = process.next_turn() {
-            let is_timer = self.late > 0 && next > process.busy_until && process.io.job.is_none();
+            let is_timer = self.late > 0 && next > process.busy_until && process.io.disk_due().is_none();
             let late = if is_timer { self.chance.below(self.late) } else { 0 };
             self.wake(start, next + late);
         }
@@ -177,6 +177,7 @@ impl World {
         let Some(&RoleState { me, .. }) = process.io.role(Role::Acceptor) else {
             return Ok(());
         };
+        self.advance_appends(start, process, me)?;
         while !process.io.is_muted
             && let Some(pending) = &mut process.io.job
         {
@@ -192,23 +193,33 @@ impl World {
                 let took = self.run_job(process.io.host.disk(me.id), &mut pending.job);
                 pending.due += took.saturating_sub(pending.job.medium().slow); // A new segment takes several syncs.
             }
-            let Some(PendingJob { job, has_accepted, .. }) =
-                process.io.job.take_if(|pending| pending.due <= now)
-            else {
+            let Some(PendingJob { job, .. }) = process.io.job.take_if(|pending| pending.due <= now) else {
                 break;
             };
             let env = &mut Surroundings { world: self, start, io: &mut process.io };
-            match process.node.job_done(process.clock.local(env.world.now), job, env) {
-                Ok(()) if process.io.doom.is_none() => self.check_roles(process)?,
-                Ok(()) => process.io.is_muted = true,
-                Err(error) => {
-                    let is_overdrawn = has_accepted && error.kind() == ErrorKind::StorageFull;
-                    hold!(!is_overdrawn, Bounds, "{me} has accepted more than its full disk can take");
-                    self.tell(format_args!("--- {me} ends: {error}"));
-                    process.io.is_muted = true;
-                }
-            }
+            let has_batches = job.has_batches();
+            let done = process.node.job_done(process.clock.local(env.world.now), job, env);
+            let is_overdrawn =
+                has_batches && done.as_ref().is_err_and(|error| error.kind() == ErrorKind::StorageFull);
+            hold!(!is_overdrawn, Bounds, "{me} has accepted more than its full disk can take");
+            self.end_write(process, me, done)?;
         }
+        Ok(())
+    }
+
+    /// Goes on after a node has taken back a job or an append, unless that has failed or the node is about to crash.
+    pub(super) fn end_write(
+        &mut self,
+        process: &mut Process,
+        me: ProcessId,
+        done: std::io::Result<()>,
+    ) -> Checked {
+        match done {
+            Ok(()) if process.io.doom.is_none() => return self.check_roles(process),
+            Ok(()) => {}
+            Err(error) => self.tell(format_args!("--- {me} ends: {error}")),
+        }
+        process.io.is_muted = true;
         Ok(())
     }
 

@@ -65,10 +65,8 @@ impl IdVerdict {
 impl crate::Extensible for Admission {}
 
 impl Admission {
-    /// The bits of [`Admission::terms`], in the order in which that field lists them.
+    /// The bits of [`Admission::terms`] that are in use, in the order in which that field lists them.
     pub const CROWDED: u8 = 1;
-    /// See [`Admission::CROWDED`].
-    pub const MIXED: u8 = 2;
     /// See [`Admission::CROWDED`].
     pub const UNWATCHED: u8 = 4;
     /// See [`Admission::CROWDED`].

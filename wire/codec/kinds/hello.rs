@@ -23,7 +23,8 @@ body! {
     /// must not end its successor.
     ///
     /// With the flag ASK, a hello to the acceptors' group asks for their votes at once. A learner
-    /// that sends ASK to the proposers asks the leader for the watermark.
+    /// that sends ASK to the proposers asks the leader for the watermark. An observer that greets
+    /// with ASK asks for the receiver's status, which goes to the proposers' group from level 7 on.
     ///
     /// With the flag ASK and a number it asks one process whether it runs now. That process sends
     /// the number back without the flag. A recording cannot, so the answer proves that its sender
@@ -146,6 +147,14 @@ impl Hello {
     /// start.
     pub fn asked(&self) -> Option<(Role, u16)> {
         if let HelloMeaning::Question { role, id } = self.meaning() { Some((role, id)) } else { None }
+    }
+
+    /// Whether this packet asks its receiver for a status.
+    #[inline]
+    pub fn asks_for_status(packet: &Packet<'_>) -> bool {
+        packet.sender.role == Role::Observer
+            && packet.has(crate::flags::ASK)
+            && matches!(packet.body, crate::Body::Hello(hello, _) if hello.level().is_some())
     }
 
     /// Whether the answer to this question goes to the group of whoever asks.

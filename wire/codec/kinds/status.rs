@@ -163,9 +163,11 @@ pub mod state {
     /// Acceptor: its peers hold another order, or have forgotten a part of its own. So it serves
     /// nothing. Watchers before release 0.7 refuse such a status, and report the acceptor as missing.
     pub const DISPUTED: u32 = 1 << 15;
+    /// From level 7 on: it answers a watcher's question, between two periodic reports.
+    pub const ANSWER: u32 = 1 << 16;
 
     /// With the words that they are printed as.
-    pub const ALL: [(u32, &str); 16] = [
+    pub const ALL: [(u32, &str); 17] = [
         (LEADING, "leading"),
         (PREPARING, "preparing"),
         (READY, "ready"),
@@ -182,6 +184,7 @@ pub mod state {
         (RESERVED, "reserved"),
         (PASSIVE, "passive"),
         (DISPUTED, "disputed"),
+        (ANSWER, "answer"),
     ];
 }
 

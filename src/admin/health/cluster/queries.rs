@@ -35,17 +35,17 @@ pub enum Deafness {
 impl ClusterView {
     /// How long it takes to hear two reports of every process, which rates need.
     pub fn warm_up(&self) -> Duration {
-        self.conf.period * 22 / 10 + Duration::from_millis(200)
+        Duration::from_nanos(paxos_core::roll_call::warm_up(self.period()))
     }
 
     pub fn period(&self) -> Nanos {
         self.conf.period.as_nanos() as Nanos
     }
 
-    /// Whether every process had time to report. Before, a missing process may just not have been
-    /// heard yet.
+    /// Whether every process had time to report, or has answered. Before, a missing process may just
+    /// not have been heard yet.
     pub fn is_warm(&self, now: Nanos) -> bool {
-        now >= self.since + u64::try_from(self.warm_up().as_nanos()).unwrap_or(Nanos::MAX - self.since)
+        now >= self.since.saturating_add(self.warm_up().as_nanos() as Nanos) || self.is_answered(now)
     }
 
     /// The processes: clients, proposers, acceptors, learners, each by id.

@@ -20,8 +20,9 @@ impl ClusterView {
                 services.push((name, self.service_tolerance(name, now)));
             }
         }
-        let has_proposer = self.live(Role::Proposer, now).next().is_some();
-        let voters = self.quorums(now).tolerance().filter(|_| has_proposer);
+        // A proposer may hear a majority that does not hear it, and then finds that it cannot lead.
+        let can_lead = self.live(Role::Proposer, now).any(|proposer| !proposer.is(state::UNFIT));
+        let voters = self.quorums(now).tolerance().filter(|_| can_lead);
         Tolerance { voters: voters.or(self.has_working_leader(now).then_some(0)), services }
     }
 
@@ -97,7 +98,7 @@ impl ClusterView {
 
     /// An acceptor reports a leader for `suspect` after that one's last packet, even if it was deposed meanwhile.
     /// Other outdated promises raise no doubt, because an idle cluster may keep them for ever.
-    fn may_hear_former_leader(&self, acceptor: &ObservedProcess, now: Nanos) -> bool {
+    pub(super) fn may_hear_former_leader(&self, acceptor: &ObservedProcess, now: Nanos) -> bool {
         let is_recent = now < self.leader_since + self.conf.suspect.as_nanos() as Nanos;
         let promised = acceptor.last.status.ballot.get();
         let is_deposed = |proposer: &ObservedProcess| {

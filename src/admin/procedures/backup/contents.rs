@@ -10,9 +10,9 @@ use alloc::vec::Vec;
 use core::ops::Range;
 use wire::{ServiceName, level};
 use zerocopy::byteorder::big_endian::{U16, U32, U64};
-use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout, Unaligned};
+use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout, Unaligned};
 
-/// Follows a manifest that release 0.3 must refuse.
+/// Follows a manifest that is incomplete without the details. Only backups up to release 0.10 may lack it.
 const NEEDS_DETAILS: u8 = 1;
 
 /// What a backup holds.
@@ -66,7 +66,7 @@ struct Manifest {
     longest_batch: U16,
     is_whole: u8,
     sessions: U32,
-    /// These describe the first state.
+    /// These three describe the state of a backup without details. The writer leaves them zero.
     has_state: u8,
     state_position: PositionRecord,
     state_bytes: U64,
@@ -94,13 +94,7 @@ struct ServiceRecord {
 }
 
 impl Contents {
-    /// Whether a replica of this service can start from it.
-    pub fn can_start(&self, service: ServiceName) -> bool {
-        self.is_whole || self.states.iter().any(|state| state.name == service)
-    }
-
-    pub(super) fn manifest(&self, has_spare_batches: bool) -> Vec<u8> {
-        let state = self.states.first();
+    pub(super) fn manifest(&self) -> Vec<u8> {
         let manifest = Manifest {
             log_id: self.log_id.into(),
             level: self.level,
@@ -109,15 +103,9 @@ impl Contents {
             longest_batch: self.longest_batch.into(),
             is_whole: self.is_whole.into(),
             sessions: self.sessions.into(),
-            has_state: state.is_some().into(),
-            state_position: state.map_or(Position::START, |state| state.position).into(),
-            state_bytes: state.map_or(0, |state| state.bytes).into(),
+            ..Manifest::new_zeroed()
         };
-        let needs_details = has_spare_batches
-            || self.restarts > 0
-            || self.decided_until < self.instances.end
-            || self.states.iter().any(|state| state.stream > 0 || state.name.is_named());
-        manifest.as_bytes().iter().copied().chain(needs_details.then_some(NEEDS_DETAILS)).collect()
+        [manifest.as_bytes(), &[NEEDS_DETAILS]].concat()
     }
 
     pub(super) fn details(&self) -> Vec<u8> {

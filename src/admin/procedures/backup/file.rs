@@ -4,8 +4,7 @@
 //! before. Batches and states mix as they arrived. The last two frames say which of them count, so a
 //! file that is cut short never passes, and a writer never has to go back.
 //!
-//! Release 0.3 skips the kinds that it does not know, and refuses a manifest of another length. So it
-//! reads every backup that it would restore correctly, and one extra byte keeps it away from the others.
+//! A reader skips the kinds that it does not know, and refuses a manifest with an unknown ending.
 
 use super::contents::Contents;
 use crate::pure_std::io::{self, ErrorKind, Read, Seek, SeekFrom, Write};
@@ -160,10 +159,9 @@ impl<W: Sink> BackupWriter<W> {
 
     /// Ends the file. `contents` may name fewer batches than were added.
     pub fn finish(&mut self, contents: &Contents) -> io::Result<()> {
-        let has_spare_batches = contents.instances != self.contents.instances;
         self.flush_batches()?;
         self.frame(DETAILS, &contents.details())?;
-        self.frame(MANIFEST, &contents.manifest(has_spare_batches))?;
+        self.frame(MANIFEST, &contents.manifest())?;
         self.to.flush()
     }
 

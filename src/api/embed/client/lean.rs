@@ -42,6 +42,33 @@ impl Client {
             .map_err(|end| end.failure.clone().into_error())
     }
 
+    /// Like [`Client::try_submit`], but the value may wait for [`Client::send_offered`]. So values that are
+    /// offered together share their packets.
+    pub fn try_offer(&self, value: &[u8]) -> Result<(), Error> {
+        if value.len() > super::VALUE_MAX {
+            return Err(Error::TooLong);
+        }
+        let mut is_taken = false;
+        let offered = self.with_role(|role| {
+            is_taken = role.has_room_for(value.len()) && role.offer_value(value) > value.len();
+            false
+        });
+        offered.map_err(Failure::into_error)?;
+        if is_taken { Ok(()) } else { Err(Error::TimedOut) }
+    }
+
+    /// Sends what was offered, unless the client has ended.
+    pub fn send_offered(&self) {
+        let Ok(ClientSession { hub, end }) = self.session() else { return };
+        let mut state = hub.lock();
+        if end.get().is_none()
+            && let Ok(reactor) = state.running()
+        {
+            reactor.request_turn(wire::Role::Client);
+            hub.turn(state);
+        }
+    }
+
     /// Submits as much of a value as fits at once. Returns the rest, which must be submitted next even if it
     /// is empty.
     pub fn try_submit_part<'a>(&self, value: &'a [u8]) -> Result<Option<&'a [u8]>, Error> {

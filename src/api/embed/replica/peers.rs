@@ -188,7 +188,7 @@ fn restore(mut download: Download, shared: &Shared) -> Result<io::Result<()>, Fa
     })?;
     if loaded.is_ok() {
         callback::end_batch(&mut state.service)?;
-        shared.events.publish(state.service.events());
+        shared.events.restore(state.service.events(), false);
         state.is_whole = true;
     }
     Ok(loaded)

@@ -2,6 +2,7 @@
 
 use crate::embed::wait::{Signal, wake_all};
 use paxos_replica::Status;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::task::Waker;
 
 /// One for each kind of wait, so that commands do not wake a task that only awaits a failure.
@@ -10,6 +11,8 @@ pub struct ReplicaSignals {
     pub ready: Signal,
     pub progress: Signal,
     pub end: Signal,
+    /// The replica's thread has saved the state, and has released the directory.
+    pub has_exited: AtomicBool,
 }
 
 impl ReplicaSignals {
@@ -20,6 +23,11 @@ impl ReplicaSignals {
         if status.is_ready {
             self.ready.raise(wakers);
         }
+    }
+
+    pub fn exited(&self) {
+        self.has_exited.store(true, SeqCst);
+        self.ended();
     }
 
     pub fn ended(&self) {

@@ -5,7 +5,8 @@ use crate::embed::{Error, FailureKind, Position, lock};
 use std::time::Duration;
 use wire::{Agreement, ReplicaCondition};
 
-/// How a replica fares. `paxos status`, `paxos top` and the exporter show the same.
+/// How a replica fares. `paxos status`, `paxos top` and the exporter show the same, and its gateway's
+/// metrics show its work.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ReplicaStatus {
@@ -40,6 +41,19 @@ pub struct ReplicaStatus {
     pub clock_offset: Duration,
     /// How many calls wait here and are not submitted yet. It grows in an overload, and without a majority.
     pub queued: usize,
+    /// How long it has applied commands and timers since its start. It is saturated if this grows by nearly a
+    /// second in each second.
+    pub apply_time: Duration,
+    /// How long calls have waited while the last save copied the state.
+    pub save_pause: Duration,
+    /// The length of the last snapshot that it has written since its start.
+    pub save_bytes: u64,
+    /// How many commands and timers it has undone since its start, because they have failed or have rejected late.
+    pub undone: u64,
+    /// How many timers are set.
+    pub timers: u64,
+    /// The least age of the oldest event after which a subscriber can resume here, in whole seconds.
+    pub oldest_event_age: Option<Duration>,
 }
 
 impl ReplicaStatus {
@@ -68,6 +82,12 @@ impl ReplicaStatus {
             version: status.version,
             clock_offset: Duration::from_nanos(status.clock_offset),
             queued: shared.map_or(0, |shared| shared.callers.lock().calls.queue_length()),
+            apply_time: Duration::from_nanos(status.work.apply_time),
+            save_pause: Duration::from_nanos(status.work.save_pause),
+            save_bytes: status.work.save_bytes,
+            undone: status.work.undone,
+            timers: status.work.timers,
+            oldest_event_age: shared.and_then(|shared| shared.events.oldest_age()),
         }
     }
 }

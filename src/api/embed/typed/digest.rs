@@ -105,7 +105,8 @@ pub fn of_content(state: &impl Serialize, schema: &Schema) -> Result<u64> {
     StateHasher::new(schema, Purpose::ReadBack).hash(&schema.state, state)
 }
 
-/// The digest of release 0.4, which replicas compare until a shape is recorded.
+/// The digest that replicas compare while no shape is recorded, which is for good if a state machine wraps the
+/// service. Their reports name no scheme then, so another algorithm would look like a divergence.
 pub fn of_json(state: &impl Serialize) -> Result<u64> {
     let hash = Sha256::digest(json::encode(state, Form::Comparable)?);
     Ok(u64::from_be_bytes(*hash.first_chunk().expect("it has 32 bytes")))

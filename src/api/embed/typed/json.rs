@@ -68,6 +68,11 @@ pub fn encode<T: Serialize + ?Sized>(value: &T, form: Form) -> Result<Vec<u8>> {
     write(&mut bytes, value, form).map(|()| bytes)
 }
 
+/// Encodes a value that must come back as it is. So it refuses a NaN, which serde would write as `null`.
+pub fn encode_exact<T: Serialize + ?Sized>(value: &T) -> Result<Vec<u8>> {
+    encode(value, Form::Exact)
+}
+
 #[inline]
 pub fn write<T: Serialize + ?Sized>(out: &mut Vec<u8>, value: &T, form: Form) -> Result<()> {
     value.serialize(Writer { out, form, depth: 0, log: None, is_hash_set: is_hash_set::<T> })

@@ -4,6 +4,7 @@ use super::codec::{self, Codec};
 use super::rejection::{self, Rejection};
 use crate::embed::{Emission, Position, Timers};
 use paxos_core::limits::EVENT_BYTES;
+use paxos_replica::events::EVENT_FILE_BYTES;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -80,6 +81,9 @@ pub trait Service: Serialize + DeserializeOwned + Clone + Send + 'static {
     /// How many bytes of the newest events each replica keeps for subscribers, in memory and in its snapshots.
     /// An event counts 128 bytes more than its key and its value. The default is 8 MiB.
     const EVENT_BYTES: usize = EVENT_BYTES;
+    /// How many bytes of older events each replica keeps in files. An event takes 28 bytes more than its key and its
+    /// value. The default is 1 GiB, and the files never take more than their disk has left.
+    const EVENT_FILE_BYTES: u64 = EVENT_FILE_BYTES;
     /// See [`StateMachine::is_nonblocking`](crate::StateMachine::is_nonblocking).
     const IS_NONBLOCKING: bool = false;
     /// Whether replicas compare digests of the state. Each digest needs a clone of it.
@@ -185,7 +189,8 @@ impl<'a, S: Service> Context<'a, S> {
         }
     }
 
-    /// The cluster time since the Unix epoch. See [`Timers::now`].
+    /// The cluster time since the Unix epoch. See [`Timers::now`]. A command of a plain [`Client`](crate::Client)
+    /// waits until a replica has put the time into the log.
     pub fn now(&self) -> Duration {
         const { require_timers::<S>() };
         self.effects.timers.now()

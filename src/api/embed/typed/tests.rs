@@ -6,7 +6,7 @@ mod unseen;
 
 use super::*;
 use crate::embed::{DigestScope, StateMachine, TypedMachine};
-use paxos_replica::service::Standalone;
+use paxos_replica::service::{CommandRules, Standalone};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -16,6 +16,14 @@ use std::net::IpAddr;
 use std::num::NonZero;
 use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicU32, Ordering};
+
+/// Adopts a shape of the release's highest version.
+fn adopt(
+    machine: &mut dyn TypedMachine,
+    shape: Option<&[u8]>,
+) -> Result<Option<Box<dyn CommandRules>>, String> {
+    super::adopt(machine, shape, u32::MAX)
+}
 
 trait Data: Serialize + DeserializeOwned + Clone + Debug + Send + 'static {}
 impl<T: Serialize + DeserializeOwned + Clone + Debug + Send + 'static> Data for T {}

@@ -3,7 +3,7 @@
 use super::session::RecordMeaning;
 use super::{Client, Nanos};
 use crate::limits::FIRST_WINDOW;
-use crate::protocol::transport::sending::{Answer, Confirmation, Progress};
+use crate::protocol::transport::sending::{Answer, Confirmation};
 use crate::protocol::{Outbox, Stop};
 use core::net::SocketAddr;
 use wire::{AckRecord, Ballot, Body, Packet, ProcessId, SessionStatus, flags};
@@ -73,18 +73,14 @@ impl Client {
             self.sent_until = self.sent_until.min(received); // The leader has forgotten this client.
         }
         let is_new = |last: &u64| *last >= top && (decided_before..self.sent_until).contains(last);
-        let has_closed = hole < received && hole < top && self.sender.sending(hole).times > 1;
+        let has_closed = hole < received && hole < top && self.sender.item(hole).sending.times > 1;
         let heard_until = record.heard_until();
         let answer = Answer {
             heard_until,
             newest: record.top().checked_sub(1).filter(is_new),
             closed_hole: has_closed.then_some(hole),
             arrivals: None,
-            progress: if received > hole || decided > decided_before {
-                Progress::Whole
-            } else {
-                Progress::None
-            },
+            is_progress: received > hole || decided > decided_before,
         };
         self.sender.on_answer(now, answer);
         self.sender.on_confirmation(now, Confirmation::until(heard_until));

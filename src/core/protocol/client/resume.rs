@@ -75,7 +75,7 @@ impl Client {
     pub(super) fn ask_for_digest(&mut self, now: Nanos, out: &mut Outbox) {
         if self.resumption.is_asking && self.former().is_some() && now >= self.resumption.ask_at {
             self.session.ask(out);
-            self.resumption.ask_at = now + self.sender.timeout();
+            self.resumption.ask_at = now + self.sender.estimate().timeout;
             self.sender.back_off();
             out.arm(ClientTimer::Question, self.resumption.ask_at);
         }

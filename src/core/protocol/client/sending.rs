@@ -4,7 +4,7 @@ use super::{Client, Nanos};
 use crate::limits::LEADER_BACKLOG;
 use crate::protocol::transport::flow::cost;
 use crate::protocol::transport::sending::rto::{PROBE_PACKETS, RESEND_LIMIT};
-use crate::protocol::transport::sending::{ItemFate, Probes, Timeout, TimeoutCause};
+use crate::protocol::transport::sending::{ItemFate, Load, Probes, Timeout, TimeoutCause, Turn};
 use crate::protocol::{Outbox, To};
 use wire::{BEYOND_BITS, HEADER_LEN};
 
@@ -18,16 +18,20 @@ impl Client {
     /// Tells the sender how long an answer of the leader takes at least.
     #[inline]
     pub(super) fn adapt_timeout(&mut self, out: &Outbox) {
-        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.answer_delay() };
+        let queued = if self.is_paused() { LEADER_BACKLOG } else { self.sender.estimate().answer_delay };
         self.sender.set_least_delay(out.host().round_trips.through_leader().max(queued));
     }
 
     /// Sends the entries that are lost, and then new ones.
     #[inline]
     pub(super) fn send_entries(&mut self, now: Nanos, out: &mut Outbox) {
-        if self.sender.is_review_due(now) {
-            self.review_path(now);
-        }
+        let turn = Turn { is_drained: self.lacking(self.received_until()).next().is_none(), copies: 1 };
+        self.sender.begin_turn(now, turn, |sender| {
+            (self.entries.decided_until()..self.sent_until)
+                .filter(|number| !self.leader.has(*number) && now >= sender.item(*number).overdue_from)
+                .map(|number| self.entries.packet_length(number))
+                .sum()
+        });
         self.send_missed(now, out);
         self.send_new(now, out);
     }
@@ -54,13 +58,12 @@ impl Client {
         }
         let was_answered = self.route.on_timeout();
         let Some(&first) = items.first() else { return };
-        let times = self.sender.sending(first).times;
+        let times = self.sender.item(first).sending.times;
         // A leader in this node loses nothing, and answers at once unless it has stepped down.
         let asks_sibling = was_answered && times < SIBLING_SENDS;
         if let Some(sibling) = self.route.leader().filter(|leader| asks_sibling && out.is_sibling(*leader)) {
-            let cause =
-                if may_be_lost { TimeoutCause::Loss } else { TimeoutCause::Unknown { stalled_since: None } };
-            let timeout = Timeout { items: &items, cause, length: 0, copies: 1, tests_route: false };
+            let cause = if may_be_lost { TimeoutCause::Loss } else { TimeoutCause::Unknown };
+            let timeout = Timeout { items: &items, cause, length: 0 };
             for number in self.sender.choose_probes(now, timeout) {
                 self.send_to(now, number, sibling, out);
             }
@@ -75,8 +78,6 @@ impl Client {
                 false => TimeoutCause::Delay { has_asked: was_answered && times > 1 },
             },
             length: on_link.map(|number| self.entries.packet_length(*number)).max().unwrap_or(0),
-            copies: out.host().proposer_copies,
-            tests_route: tested.is_some(),
         };
         for number in self.sender.choose_probes(now, timeout) {
             self.send(now, number, out);
@@ -96,9 +97,6 @@ impl Client {
     fn send_new(&mut self, now: Nanos, out: &mut Outbox) {
         let (first, credit) = (self.received_until(), self.leader.credit(self.setup.layout.packet));
         let mut in_flight: u64 = self.lacking(first).map(|number| self.price(number)).sum();
-        if in_flight == 0 {
-            self.sender.on_drained();
-        }
         let reach = first + BEYOND_BITS as u64; // An ack can tell of no entries beyond that.
         while self.sent_until < self.entries.closed_until().min(reach) {
             let price = self.price(self.sent_until);
@@ -124,9 +122,9 @@ impl Client {
                 ItemFate::Repeated => continue,
             };
             let doublings = sending.times.saturating_sub(PROMPT_SENDS).min(10);
-            let waited = now.saturating_sub(sending.at) > self.sender.round_trip() << doublings;
+            let waited = now.saturating_sub(sending.at) > self.sender.estimate().round_trip << doublings;
             // A policer explains the many sendings, and its pace already bounds the next ones.
-            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.is_policed();
+            let is_due = sending.times < RESEND_LIMIT || waited || self.sender.estimate().is_policed;
             if !self.leader.has(number) && is_due {
                 self.sender.on_loss(now, number);
                 if !self.sender.is_clear(now, out) {
@@ -137,26 +135,17 @@ impl Client {
         }
     }
 
-    /// Tells the sender how much the leader still lacks, although it should have arrived by now.
-    #[cold]
-    fn review_path(&mut self, now: Nanos) {
-        let overdue =
-            self.lacking(self.decided_until()).filter(|number| self.sender.is_overdue(now, *number));
-        let bytes = overdue.map(|number| self.entries.packet_length(number)).sum();
-        self.sender.on_review(now, bytes);
-    }
-
     /// Sends an entry on the present route.
     fn send(&mut self, now: Nanos, number: u64, out: &mut Outbox) {
-        let to = self.route.choose(now, self.sender.is_policed(), out);
+        let to = self.route.choose(now, self.sender.estimate().is_policed, out);
         self.send_to(now, number, to, out);
     }
 
     #[inline]
     fn send_to(&mut self, now: Nanos, number: u64, to: To, out: &mut Outbox) {
-        let length =
-            (!out.host().is_loopback && !out.is_sibling(to)).then(|| self.entries.packet_length(number));
-        let again = self.sender.on_sent(now, number, out.sequence(), length);
+        let has_link = !out.host().is_loopback && !out.is_sibling(to);
+        let load = if has_link { Load::Packet(self.entries.packet_length(number)) } else { Load::None };
+        let again = self.sender.on_sent(now, number, out.sequence(), load);
         out.count_repeats(u64::from(again));
         self.entries.send(self.session.number(), number, to, again, out);
     }

@@ -430,7 +430,7 @@ fn a_mark_is_an_entry_that_has_not_left_yet() {
     }
     bench.role.sent_until = bench.role.entries.closed_until();
     for number in 0..bench.role.entries.closed_until() {
-        bench.role.sender.on_sent(0, number, number, None);
+        bench.role.sender.on_sent(0, number, number, crate::protocol::transport::sending::Load::None);
     }
     assert_eq!(bench.role.mark(), None);
 }

@@ -270,3 +270,23 @@ fn a_leader_of_an_earlier_epoch_stops_a_learner_only_if_its_log_has_no_seal() {
         assert_eq!(learner.out.stopping(), stop, "{begins} {acceptors} {top} {shows_seal}");
     }
 }
+
+#[test]
+fn a_learner_says_why_it_ignores_a_packet() {
+    let mut learner = learner(Position::START);
+    assert_eq!(decide(&mut learner, 0, FIRST, &value(1)), b"1\n");
+    assert_eq!(learner.out.take_ignore_reason(), None);
+
+    let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 1 };
+    let ballot = Ballot::new(Ballot::floor(1).round() + 1, 1, 1).into();
+    learner.hears(leader, 0, &Watermark { ballot, ..Watermark::new_zeroed() }, &[]);
+    assert_eq!(learner.out.take_ignore_reason(), Some(IgnoreReason::OtherEpoch));
+
+    learner.out.host_mut().withholds_log = true;
+    assert_eq!(decide(&mut learner, 1, FIRST, &value(2)), b"1\n");
+    assert_eq!(learner.out.take_ignore_reason(), Some(IgnoreReason::LogWithheld));
+
+    learner.out.host_mut().home_log = LOG + 2;
+    assert_eq!(decide(&mut learner, 1, FIRST, &value(2)), b"1\n");
+    assert_eq!(learner.out.take_ignore_reason(), Some(IgnoreReason::OtherLog));
+}

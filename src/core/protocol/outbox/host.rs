@@ -65,8 +65,6 @@ pub struct HostFacts {
     pub is_wide: bool,
     /// How many copies of each proposal cross this host's link.
     pub copies: usize,
-    /// The same for a packet to all proposers.
-    pub proposer_copies: usize,
 }
 
 /// The decided instances that the acceptor of a node has.
@@ -110,7 +108,6 @@ impl HostFacts {
             beats_in_step: false,
             is_wide: false,
             copies: 1,
-            proposer_copies: 1,
         }
     }
 }

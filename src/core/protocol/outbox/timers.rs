@@ -64,6 +64,25 @@ impl Outbox {
         let _ = self.timers.armed.insert(timer, at); // The map has room for every timer.
     }
 
+    /// When to repeat routine work that can wait for `pause` at most. An idle node does it with a heartbeat, or
+    /// at equal steps between two, so that it wakes once for the work of all its roles.
+    pub fn next_step(&self, now: Nanos, pause: Nanos, heartbeat: Nanos) -> Nanos {
+        if !self.host().beats_in_step {
+            return now + pause;
+        }
+        let period = self.beat_period(heartbeat);
+        if pause >= period {
+            return (now + pause) / period * period;
+        }
+        let (steps, since_beat) = (period.div_ceil(pause.max(1)), now % period);
+        now - since_beat + (period * (since_beat * steps / period + 1)).div_ceil(steps)
+    }
+
+    /// The time between the heartbeats of an idle node. Its roles share the lowest bits of their incarnations.
+    pub(crate) fn beat_period(&self, heartbeat: Nanos) -> Nanos {
+        heartbeat - heartbeat / 32 * (self.me.incarnation % 256) / 256
+    }
+
     #[inline]
     pub fn disarm(&mut self, timer: impl Into<usize>) {
         self.timers.cancelled |= 1 << timer.into();
@@ -114,6 +133,27 @@ impl TimerRequests {
 mod tests {
     use super::*;
     use crate::protocol::tests::{LAYOUT, setup};
+
+    #[test]
+    fn an_idle_node_does_routine_work_in_time_and_with_its_heartbeats() {
+        let setup = setup(Role::Proposer, 1, 201);
+        let heartbeat = setup.heartbeat;
+        let mut out = Outbox::new(LAYOUT, setup.me);
+        assert_eq!(out.next_step(7, 100, heartbeat), 107);
+        out = out.with_host(|host| host.beats_in_step = true);
+        for pause in [heartbeat / 7, heartbeat / 2, heartbeat, 10 * heartbeat] {
+            let mut now = 12_345;
+            for _ in 0..30 {
+                let (next, beat) = (out.next_step(now, pause, heartbeat), setup.next_heartbeat(now, &out));
+                assert!(now < next && next <= now + pause);
+                assert!(
+                    next <= beat || setup.next_heartbeat(next - 1, &out) == next,
+                    "it misses a heartbeat"
+                );
+                now = next;
+            }
+        }
+    }
 
     #[test]
     fn roles_share_a_wheel_and_the_last_request_for_a_timer_counts() {

@@ -4,7 +4,7 @@
 //! [`Proposer::on_phase2b`]. Both propose at the end of the turn, by the rules of
 //! [`Proposals`](crate::protocol::safety::proposals::Proposals).
 
-use super::Proposer;
+use super::{Proposer, Stage};
 use crate::protocol::{IgnoreReason, Nanos, Outbox, To};
 use core::net::SocketAddr;
 use wire::{Body, Hello, Nack, Packet, Phase2a, RangeRecord, Report, Role, Watermark, flags};
@@ -95,8 +95,10 @@ impl Proposer {
             self.outranked(now, ballot, false, out);
             self.proposals.learn(packet);
             self.forward_repair(packet, out);
-        } else if self.proposals.accepted_elsewhere(instance, ballot, batch) {
-            self.candidate.progress = now;
+        } else if self.proposals.accepted_elsewhere(instance, ballot, batch)
+            && let Stage::Preparing(candidate) = &mut self.stage
+        {
+            candidate.progress = now;
         }
     }
 
@@ -129,14 +131,13 @@ impl Proposer {
         body: &Report,
         out: &mut Outbox,
     ) {
-        if !self.leads_ballot(body.ballot.get()) || self.is_outdated(packet.sender) {
-            return;
-        }
-        self.leader.flow.heard(now, packet.sender, &body.room, out);
-        self.leader.flow.delivered(packet.sender, body.delivered_until.get());
-        self.leader.stragglers.note_progress(from, body.delivered_until.get());
+        let is_current = body.ballot.get() == self.proposals.ballot() && !self.is_outdated(packet.sender);
+        let Some(mut phase2) = self.phase2().filter(|_| is_current) else { return };
+        phase2.traffic.flow.heard(now, packet.sender, &body.room, out);
+        phase2.traffic.flow.delivered(packet.sender, body.delivered_until.get());
+        phase2.leader.tenure.stragglers.note_progress(from, body.delivered_until.get());
         if packet.sender.role == Role::Acceptor {
-            self.confirm_reading(now, packet.sender.id, body.room.read_until.get());
+            phase2.confirm_reading(now, packet.sender.id, body.room.read_until.get());
         }
     }
 
@@ -169,7 +170,7 @@ impl Proposer {
     ) {
         let sender = packet.sender;
         if body.ends(sender) {
-            self.leader.flow.ends(sender);
+            self.traffic.flow.ends(sender);
             self.levels.forget(sender);
             if sender.role == Role::Proposer {
                 self.election.ends(now, sender);

@@ -3,11 +3,10 @@
 //! The majority sets the pace. A packet counts as arrived once a majority of the acceptors has read it, or a
 //! later one. So neither a slow disk nor a narrow path to a minority looks like a queue.
 
-use super::super::outbox::{Outbox, To};
 use super::submit_queue::AckLimits;
-use super::{Nanos, Proposer};
+use super::{Nanos, Outbox, Phase2, To};
 use crate::limits::{FIRST_WINDOW, LEADER_BACKLOG, MS};
-use crate::protocol::transport::sending::{Answer, Arrivals, Confirmation, Progress};
+use crate::protocol::transport::sending::{Answer, Arrivals, Confirmation, Turn};
 use core::net::SocketAddr;
 use wire::{Body, Packet, Phase2b, Range, RangeRecord};
 
@@ -45,10 +44,10 @@ impl Pacemaker {
     }
 }
 
-impl Proposer {
+impl Phase2<'_> {
     /// The length of the packet for this instance.
     pub(super) fn packet_length(&self, instance: u64) -> usize {
-        self.setup.layout.batch_packet(self.proposals.window().bytes(instance).map_or(0, <[u8]>::len))
+        self.setup.layout.batch_packet(self.proposals.window().bytes(instance).map_or_default(<[u8]>::len))
     }
 
     /// Tells the sender what a new vote in this leader's ballot shows.
@@ -71,15 +70,11 @@ impl Proposer {
         // The acceptor of this node tells nothing about the network.
         let is_sibling = out.host().siblings.contains(&from);
         let newest = if is_sibling { None } else { self.take_newest(body) };
-        let sender = &mut self.leader.sender;
-        let progress = match () {
-            () if !sender.doubts_timeout() => Progress::None,
-            () if self.proposals.can_advance() => Progress::Whole,
-            () if sender.has_many_copies() && !out.is_sibling(To::Peer(from)) => Progress::Partial,
-            () => Progress::None,
-        };
-        if sender.on_answer(now, Answer { heard_until, newest, closed_hole, arrivals, progress }) {
-            sender.publish(out);
+        let sender = &mut self.traffic.sender;
+        let is_progress = sender.estimate().doubts_timeout && self.proposals.can_advance();
+        if sender.on_answer(now, Answer { heard_until, newest, closed_hole, arrivals, is_progress }) {
+            let path = sender.estimate();
+            out.publish_path(path.round_trip, path.is_limited, path.is_policed);
         }
     }
 
@@ -105,11 +100,11 @@ impl Proposer {
     ) -> (Option<u64>, Option<Arrivals>) {
         let Body::Phase2b(body, _, ranges) = vote.body else { return (None, None) };
         self.confirm_until(now, acceptor, body.heard_until(), false);
-        let leader = &mut self.leader;
-        leader.stragglers.note_progress(from, body.complete_until.get());
+        let leader = &mut *self.leader;
+        leader.tenure.stragglers.note_progress(from, body.complete_until.get());
         let mut until = body.room.read_until.get().min(leader.sent_until);
         let first = leader.judged_until[acceptor].max(body.decided_until.get());
-        while until > first && leader.sender.may_arrive_late(now, until - 1) {
+        while until > first && now < self.traffic.sender.item(until - 1).may_arrive_until {
             until -= 1;
         }
         leader.judged_until[acceptor] = until;
@@ -133,24 +128,30 @@ impl Proposer {
         let arrived: u64 = RangeRecord::all(ranges).map(overlap).sum();
         let lost = (until - first).saturating_sub(arrived);
         if lost > 0 {
-            leader.stragglers.note_loss(from);
+            leader.tenure.stragglers.note_loss(from);
         }
         (closed_hole, Some(Arrivals { first, arrived, lost }))
     }
 
-    /// Tells the sender how much still lacks a majority, although it should have one by now.
-    #[cold]
-    pub(super) fn review_path(&mut self, now: Nanos) {
-        let overdue = (self.frontier()..self.leader.sent_until)
-            .filter(|instance| self.leader.sender.is_overdue(now, *instance) && !self.has_majority(*instance))
-            .map(|instance| self.packet_length(instance))
-            .sum();
-        self.leader.sender.on_review(now, overdue);
+    /// Begins the sender's turn. A proposal is overdue if it lacks a majority, and should have one by now.
+    #[inline]
+    pub(super) fn begin_sending(&mut self, now: Nanos, out: &Outbox) {
+        let (undecided, window) = (self.frontier()..self.leader.sent_until, self.proposals.window());
+        let (ballot, majority) = (self.proposals.ballot(), self.acceptors.set.majority());
+        let turn = Turn { is_drained: undecided.start == undecided.end, copies: out.host().copies };
+        self.traffic.sender.begin_turn(now, turn, |sender| {
+            undecided
+                .filter(|at| {
+                    now >= sender.item(*at).overdue_from && window.tally.count(ballot, *at) < majority
+                })
+                .map(|at| self.setup.layout.batch_packet(window.bytes(at).map_or_default(<[u8]>::len)))
+                .sum()
+        });
     }
 
     /// An acceptor whose vote waits for its disk has read the proposals below this instance.
     pub(super) fn confirm_reading(&mut self, now: Nanos, id: u16, read_until: u64) {
-        let sending = self.leader.sender.sending(read_until.saturating_sub(1));
+        let sending = self.traffic.sender.item(read_until.saturating_sub(1)).sending;
         if let Some(acceptor) = self.acceptors.set.index(id).filter(|_| read_until > 0 && sending.times == 1)
         {
             self.confirm_until(now, acceptor, sending.sequence + 1, true);
@@ -158,7 +159,7 @@ impl Proposer {
     }
 
     fn confirm_until(&mut self, now: Nanos, acceptor: usize, sequence: u64, is_prompt: bool) {
-        let (set, leader) = (&self.acceptors.set, &mut self.leader);
+        let (set, leader) = (&self.acceptors.set, &mut *self.leader);
         if sequence <= leader.confirmed_until[acceptor] {
             return;
         }
@@ -166,27 +167,27 @@ impl Proposer {
         let mut all = leader.confirmed_until;
         all[..set.len()].sort_unstable();
         let until = all[set.len() - set.majority()];
-        let has_new_pacemaker = leader.pacemaker.is_replaced(now, acceptor, until);
-        leader.sender.on_confirmation(now, Confirmation { until, is_prompt, has_new_pacemaker });
+        let has_new_pacemaker = self.traffic.pacemaker.is_replaced(now, acceptor, until);
+        self.traffic.sender.on_confirmation(now, Confirmation { until, is_prompt, has_new_pacemaker });
     }
 
     /// What bounds the credit of clients. Every call waits behind the batches that the path has not taken yet.
-    pub(super) fn ack_limits(&self, out: &Outbox) -> AckLimits {
+    pub(super) fn ack_limits(&self, space: u32, out: &Outbox) -> AckLimits {
         let (proposed_until, packet) = (self.proposals.proposed_until(), self.setup.layout.packet);
         let free = self.setup.sizes.pipeline.saturating_sub(proposed_until - self.frontier());
         if out.host().is_loopback {
-            return AckLimits { space: self.space, free, packet, is_backlogged: false, is_path_full: false };
+            return AckLimits { space, free, packet, is_backlogged: false, is_path_full: false };
         }
-        let (next, sender) = (self.leader.sent_until, &self.leader.sender);
+        let (next, path) = (self.leader.sent_until, self.traffic.sender.estimate());
         let backlog = proposed_until.saturating_sub(next) * self.packet_length(next).max(packet) as u64;
-        let (allowed, least_backlog) = (sender.carries(LEADER_BACKLOG), sender.bytes_of(BACKLOG_MIN));
+        let (allowed, least_backlog) = (path.capacity.within(LEADER_BACKLOG), BACKLOG_MIN * path.packet);
         // With many copies, even the first credit could make other calls wait for seconds.
-        let least = if sender.has_many_copies() { least_backlog } else { 2 * FIRST_WINDOW as u64 };
+        let least = if path.has_many_copies { least_backlog } else { 2 * FIRST_WINDOW as u64 };
         AckLimits {
-            space: self.space,
+            space,
             free: free.min((3 * allowed).max(least) / packet as u64),
             packet,
-            is_path_full: sender.is_limited(),
+            is_path_full: path.is_limited,
             is_backlogged: backlog > allowed.max(least_backlog),
         }
     }

@@ -2,7 +2,6 @@
 
 use super::super::learner::Learner;
 use super::super::outbox::Outbox;
-use super::super::safety::ballots::Stage;
 use super::super::safety::shared_run::SharedRun;
 use super::{Nanos, Proposer};
 use crate::limits::MS;
@@ -31,7 +30,7 @@ impl Proposer {
         let Some(acceptor) = self.acceptors.set.index(vote.sender.id).filter(|_| is_counted) else {
             return false;
         };
-        let next_sample = &mut self.leader.next_samples[acceptor];
+        let next_sample = &mut self.traffic.next_samples[acceptor];
         if now < *next_sample {
             return true;
         }
@@ -45,8 +44,8 @@ impl Proposer {
         if learner.log_id() == self.log.log_id()
             && let Some(clients) = self.proposals.copy_applied(learner.learned())
         {
-            if self.stage() == Stage::Leading {
-                clients.iter().for_each(|client| self.leader.queue.decided(*client));
+            if self.stage.is_leading() {
+                clients.iter().for_each(|client| self.traffic.queue.decided(*client));
             }
             self.note_progress(now, out);
         }

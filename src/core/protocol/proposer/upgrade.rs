@@ -53,8 +53,8 @@ impl Proposer {
             let left = out.host().rollback_seconds.saturating_sub(age);
             count.rises_at_s = Some(out.host().epoch.saturating_add(now) / (1000 * MS) + u64::from(left));
             // An idle guest greets rarely, and this proposer must have had the time to hear it.
-            let since =
-                now.checked_sub(GUEST_LEASE.max(suspect)).filter(|since| self.leader.since <= Some(*since));
+            let led_since = self.stage.tenure().map(|tenure| tenure.since);
+            let since = now.checked_sub(GUEST_LEASE.max(suspect)).filter(|since| led_since <= Some(*since));
             let lower = out.host().lowest_level..level;
             count.is_due = left == 0 && since.is_some_and(|since| !self.levels.has_any_of(lower, since));
         }

@@ -113,12 +113,10 @@ impl Lineage {
         self.0.push(ancestor).expect("each ancestor takes a word");
     }
 
-    /// Adds a predecessor whose values are shared up to `end`, which may lie within an instance. Releases
-    /// up to 0.4 know only whole instances, so they heed the first of the two records.
+    /// Adds a predecessor whose values are shared up to `end`, which may lie within an instance.
     pub fn cut(&mut self, log_id: u32, end: Position) {
-        for until in [end.instance + 1, u64::from(end.index) << INSTANCE_BITS | end.instance] {
-            self.push(Ancestor { log_id, shared_until: Some(until) });
-        }
+        let until = u64::from(end.index) << INSTANCE_BITS | end.instance;
+        self.push(Ancestor { log_id, shared_until: Some(until) });
     }
 
     pub fn is_empty(&self) -> bool {
@@ -224,6 +222,21 @@ mod tests {
         assert_eq!(place(at(7, 10, 2)), Place::Here(at(7, 10, 2)));
         assert_eq!(place(at(0, 50, 0)), Place::Here(at(7, 50, 0)));
         assert_eq!(place(at(7, 50, 1)), Place::Future);
+    }
+
+    /// Releases up to 0.10 stored a record of the whole instance before the cut.
+    #[test]
+    fn a_cut_within_an_instance_holds_with_and_without_a_record_before_it() {
+        for before in [None, Some(Ancestor { log_id: 7, shared_until: Some(11) })] {
+            let mut state = Sessions::default();
+            before.into_iter().for_each(|ancestor| state.lineage.push(ancestor));
+            state.lineage.cut(7, at(7, 10, 2));
+            state.lineage = Lineage::from_words(state.lineage.to_words());
+            let place = |position| place(position, &state, Extent::unbounded(9));
+            assert_eq!(place(at(7, 10, 2)), Place::Here(at(9, 10, 2)));
+            assert_eq!(place(at(7, 10, 3)), Place::Lost { kept_until: 10 });
+            assert_eq!(place(at(7, 11, 0)), Place::Lost { kept_until: 10 });
+        }
     }
 
     #[test]

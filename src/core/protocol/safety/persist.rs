@@ -1,20 +1,22 @@
 //! No packet leaves before what it says is durable (invariant 4), and the acceptor need not wait for that.
 //!
-//! The acceptor goes on while one frame is being written, and its records gather in the next one. So
+//! The acceptor goes on while frames are being written, and its records gather in the next one. So
 //! its memory runs ahead of its disk, and each packet is held until the disk has caught up with it:
 //!
 //! ```text
 //! send ──► open ──close_frame──► closed ──frame_is_durable──► the network, and the siblings
 //! ```
 //!
-//! A crash loses the open frame and perhaps the closed one, together with their packets. To all others
-//! that is a crash before those turns. Only the kinds in [`vouches_for_nothing`] leave at once.
+//! Several frames may be closed at once. They become durable in their order, however their writes end.
+//!
+//! A crash loses the open frame and perhaps the last closed ones, together with their packets. To all
+//! others that is a crash before those turns. Only the kinds in [`vouches_for_nothing`] leave at once.
 //!
 //! A packet gets its sequence number when it leaves. So the numbers tell the order on the network,
 //! and a packet that has waited long does not look like a replay.
 
 use crate::journal::Frame;
-use crate::limits::{HELD_BYTES, HELD_PACKETS};
+use crate::limits::{HELD_BYTES, HELD_PACKETS, WRITES_MAX};
 use crate::protocol::outbox::{Outbox, To};
 use alloc::vec::Vec;
 use core::mem;
@@ -37,11 +39,12 @@ const fn vouches_for_nothing(kind: Kind) -> bool {
 /// What an acceptor with a disk has done and said, and the disk does not have yet.
 pub struct Backlog {
     frame: Frame,
-    /// These wait for `frame`, and for the write before it.
+    /// These wait for `frame`, and for the writes before it.
     open: HeldPackets,
-    /// These wait only for the running write.
-    closed: HeldPackets,
-    write: Option<RunningWrite>,
+    /// The oldest is first.
+    writes: heapless::Deque<RunningWrite, WRITES_MAX>,
+    /// Empty buffers. Only writes that overlap add more.
+    spare: heapless::Vec<HeldPackets, WRITES_MAX>,
     /// The log that the disk names.
     durable_log: u32,
     /// How many sequence numbers the packets that have left have used.
@@ -51,6 +54,10 @@ pub struct Backlog {
 struct RunningWrite {
     log_id: u32,
     changes_membership: bool,
+    /// These wait for this write, and for those before it.
+    closed: HeldPackets,
+    /// How many sequence numbers those packets take.
+    numbers: u64,
 }
 
 /// [Drafts](wire::draft), back to back. Their sequence numbers count from `first`, and are provisional.
@@ -60,15 +67,27 @@ struct HeldPackets {
     first: u64,
 }
 
-impl Default for Backlog {
-    /// Allocates everything it will ever use.
-    fn default() -> Backlog {
-        let [open, closed] = [(); 2].map(|()| HeldPackets {
+impl Default for HeldPackets {
+    fn default() -> HeldPackets {
+        HeldPackets {
             bytes: Vec::with_capacity(HELD_BYTES),
             packets: Vec::with_capacity(HELD_PACKETS),
             first: 0,
-        });
-        Backlog { frame: Frame::default(), open, closed, write: None, durable_log: 0, numbered: 0 }
+        }
+    }
+}
+
+impl Default for Backlog {
+    /// Allocates everything that one write at a time needs.
+    fn default() -> Backlog {
+        Backlog {
+            frame: Frame::default(),
+            open: HeldPackets::default(),
+            writes: heapless::Deque::new(),
+            spare: heapless::Vec::from_iter([HeldPackets::default()]),
+            durable_log: 0,
+            numbered: 0,
+        }
     }
 }
 
@@ -109,16 +128,20 @@ impl Backlog {
 }
 
 impl Outbox {
-    /// Ends a turn while no write runs. Returns true if there is a frame to write, which is then swapped
-    /// with the empty `spare`. Otherwise the packets of the turn may leave now.
+    /// Ends a turn while another write may begin. Returns true if there is a frame to write, which is then swapped
+    /// with the empty `spare`. Otherwise the packets of the turn may leave now, unless a write runs.
     #[inline]
     pub fn close_frame(&mut self, spare: &mut Frame) -> bool {
         let (log_id, sequence) = (self.log_id(), self.sequence());
         let Some(backlog) = self.backlog_mut() else { return false };
-        assert!(backlog.write.is_none() && !spare.wanted(), "the journal writes one frame at a time");
-        mem::swap(&mut backlog.open, &mut backlog.closed);
+        assert!(!spare.wanted() && !backlog.writes.is_full(), "the journal can take another frame");
+        if !backlog.frame.wanted() && !backlog.writes.is_empty() {
+            return false;
+        }
+        let closed = mem::replace(&mut backlog.open, backlog.spare.pop().unwrap_or_default());
         backlog.open.first = sequence;
-        backlog.write = Some(RunningWrite { log_id, changes_membership: backlog.frame.has_membership() });
+        let (changes_membership, numbers) = (backlog.frame.has_membership(), sequence - closed.first);
+        let _ = backlog.writes.push_back(RunningWrite { log_id, changes_membership, closed, numbers }); // it is not full
         if backlog.frame.wanted() {
             mem::swap(&mut backlog.frame, spare);
             return true;
@@ -127,16 +150,15 @@ impl Outbox {
         false
     }
 
-    /// The frame from [`Outbox::close_frame`] is durable, so the packets that depend on it may leave.
+    /// The oldest frame from [`Outbox::close_frame`] is durable, so the packets that depend on it may leave.
     pub fn frame_is_durable(&mut self) {
         let backlog = self.backlog_mut().expect("only an outbox with a journal closes frames");
-        backlog.durable_log = backlog.write.take().expect("a frame was closed").log_id;
-        let (provisional, count) = (backlog.closed.first, backlog.open.first - backlog.closed.first);
-        let first = backlog.number(count);
-        let mut bytes = mem::take(&mut backlog.closed.bytes);
-        let mut packets = mem::take(&mut backlog.closed.packets);
-        let mut rest = &mut bytes[..];
-        for (to, length) in packets.drain(..) {
+        let RunningWrite { log_id, mut closed, numbers, .. } =
+            backlog.writes.pop_front().expect("a frame was closed");
+        backlog.durable_log = log_id;
+        let (provisional, first) = (closed.first, backlog.number(numbers));
+        let mut rest = &mut closed.bytes[..];
+        for (to, length) in closed.packets.drain(..) {
             let draft = rest.split_off_mut(..length.into()).expect("each packet has its bytes");
             let (header, _) = Header::mut_from_prefix(draft).expect("a draft begins with a header");
             // The pieces of a long packet are not sent in the order of their numbers.
@@ -144,15 +166,14 @@ impl Outbox {
             header.sequence = sequence_field(sequence);
             self.release(to, sequence, draft);
         }
-        bytes.clear();
-        let closed = &mut self.backlog_mut().expect("it has a journal").closed;
-        (closed.bytes, closed.packets) = (bytes, packets);
+        closed.bytes.clear();
+        let _ = self.backlog_mut().expect("it has a journal").spare.push(closed); // each write has a place there
     }
 
     /// Whether the role has done or said anything that waits for the disk.
     pub fn is_ahead_of_disk(&self) -> bool {
         self.backlog().is_some_and(|backlog| {
-            backlog.write.is_some() || backlog.frame.wanted() || !backlog.open.packets.is_empty()
+            !backlog.writes.is_empty() || backlog.frame.wanted() || !backlog.open.packets.is_empty()
         })
     }
 
@@ -160,8 +181,7 @@ impl Outbox {
     #[inline]
     pub fn is_membership_durable(&self) -> bool {
         self.backlog().is_none_or(|backlog| {
-            !backlog.frame.has_membership()
-                && !backlog.write.as_ref().is_some_and(|write| write.changes_membership)
+            !backlog.frame.has_membership() && !backlog.writes.iter().any(|write| write.changes_membership)
         })
     }
 }
@@ -213,6 +233,21 @@ mod tests {
         assert_eq!(leaving(&mut out), []);
         out.frame_is_durable();
         assert_eq!(leaving(&mut out), [(Kind::Nack, 2, LOG)]);
+        assert!(!out.is_ahead_of_disk());
+    }
+
+    #[test]
+    fn the_packets_of_several_closed_frames_leave_frame_by_frame() {
+        let mut out = outbox();
+        for round in 1..=WRITES_MAX as u64 {
+            promise(round, &mut out);
+            assert!(out.close_frame(&mut Frame::with_capacity(0)));
+        }
+        for sequence in 0..WRITES_MAX as u64 {
+            assert!(leaving(&mut out).is_empty() && out.is_ahead_of_disk());
+            out.frame_is_durable();
+            assert_eq!(leaving(&mut out), [(Kind::Nack, sequence, LOG)]);
+        }
         assert!(!out.is_ahead_of_disk());
     }
 

@@ -162,7 +162,7 @@ impl Phase1 {
         self.accepted[(instance - self.from) as usize * self.acceptors + acceptor]
     }
 
-    /// Whether a blind acceptor has answered. Its promise does not count yet.
+    /// Whether a blind acceptor has answered. It counts towards the majority, but is no teller.
     pub fn has_blind(&self) -> bool {
         self.counted().any(|(_, answer)| answer.blind_until > self.from)
     }

@@ -10,17 +10,20 @@
 //! | what the receivers have | which items are lost | [`answers`] |
 //! | that the retransmission timer has fired | whether that is a timeout, and which probes leave | [`timeouts`] |
 //!
-//! Only the sender sees its [congestion controller](congestion) and its [timeout](rto). [`path`] has what a role
-//! may ask about them.
+//! A sender waits for one of three reasons. Its [window](congestion) is full, and a confirmation will make room.
+//! Or its pace is used up, and the pace timer will fire. Or nobody answers, and the [timeout](rto) will bring probes.
+//! A role also waits for the [credit](super::flow) of its receivers, which protects their buffers and not the path.
+//!
+//! Only the sender changes its congestion controller and its timeout. A role sees their [estimate](Sender::estimate).
 
 mod answers;
 pub(super) mod congestion;
-mod path;
+mod estimate;
 pub mod rto;
 mod sendings;
 mod timeouts;
 
-pub(in crate::protocol) use answers::{Answer, Arrivals, Confirmation, ItemFate, Progress};
+pub(in crate::protocol) use answers::{Answer, Arrivals, Confirmation, ItemFate};
 pub(in crate::protocol) use timeouts::{Probes, Timeout, TimeoutCause};
 
 use crate::limits::FIRST_WINDOW;
@@ -44,10 +47,37 @@ pub(in crate::protocol) struct SenderSettings {
     pub retransmit_timer: usize,
     /// The role's timer that only causes a turn, when a packet may leave or has become lost.
     pub pace_timer: usize,
-    /// Many such senders may share one short queue, so each may slow down further than a lone one.
-    pub is_one_of_many: bool,
     /// A loss after several timeouts [collapses](Controller::collapse) the window.
     pub collapses: bool,
+}
+
+/// What a sender knows about one item.
+pub(in crate::protocol) struct Item {
+    pub sending: Sending,
+    /// From then on it should have arrived.
+    pub overdue_from: Nanos,
+    /// Until then it may arrive although later items have, because the path reorders.
+    pub may_arrive_until: Nanos,
+}
+
+/// What a role knows when it begins to send.
+pub(in crate::protocol) struct Turn {
+    /// No item is in flight any more, although some packets may never be confirmed.
+    pub is_drained: bool,
+    /// How often the sender's link carries each new packet.
+    pub copies: usize,
+}
+
+/// What a sending puts on the path.
+#[derive(Clone, Copy)]
+pub(in crate::protocol) enum Load {
+    /// It crosses no link, or nobody will confirm it.
+    None,
+    /// A packet of this length.
+    Packet(usize),
+    /// The answer to a request. A repeat may only mean that the request was lost, so it counts against the path
+    /// only if the answer `was_lost`.
+    Answer { length: usize, was_lost: bool },
 }
 
 /// What a process knows about one path, and about the items that it has sent on it.
@@ -64,9 +94,8 @@ pub(in crate::protocol) struct Sender {
 
 impl Sender {
     pub(crate) fn new(settings: SenderSettings) -> Sender {
-        let path = Controller::new(settings.packet, FIRST_WINDOW, settings.timed_packets);
         Sender {
-            path: if settings.is_one_of_many { path.one_of_many() } else { path },
+            path: Controller::new(settings.packet, FIRST_WINDOW, settings.timed_packets),
             rto: Rto::new(settings.timeout.start, settings.timeout.end),
             sendings: Sendings::new(settings.items),
             waiting_since: None,
@@ -75,10 +104,29 @@ impl Sender {
         }
     }
 
-    /// When an item was sent, and how often.
+    /// How an item was sent, and when it is due. It is always inlined, like [`Sender::estimate`].
+    #[inline(always)]
+    pub(crate) fn item(&self, item: u64) -> Item {
+        let sending = self.sendings.get(item);
+        let overdue_from = match sending.times {
+            0 => Nanos::MAX,
+            1 => sending.at + self.rto.timeout(),
+            _ => 0,
+        };
+        Item { sending, overdue_from, may_arrive_until: self.path.may_arrive_until(sending.at) }
+    }
+
+    /// The role is about to send. Now and then the sender asks how many bytes are `overdue`, to detect a policer.
     #[inline]
-    pub(crate) fn sending(&self, item: u64) -> Sending {
-        self.sendings.get(item)
+    pub(crate) fn begin_turn(&mut self, now: Nanos, turn: Turn, overdue: impl FnOnce(&Sender) -> usize) {
+        if turn.is_drained {
+            self.path.forget_flight();
+        }
+        self.path.set_copies(turn.copies);
+        if self.path.policer.is_period_over(now, self.path.round_trip()) {
+            let overdue = overdue(self) as u64;
+            self.path.policer.end_period(now, overdue);
+        }
     }
 
     /// Whether a packet may leave now. If not, a confirmation or the pace timer brings the next chance.
@@ -87,40 +135,21 @@ impl Sender {
         self.path.is_clear(now, self.settings.pace_timer, out)
     }
 
-    /// An item leaves in the packet of this sequence number. It has a `length` if it counts as in flight on a
-    /// link. Returns whether it has left before.
+    /// An item leaves in the packet of this sequence number. Returns whether it has left before.
     #[inline]
-    pub(crate) fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, length: Option<usize>) -> bool {
+    pub(crate) fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, load: Load) -> bool {
         let is_repeat = self.sendings.mark(item, now, sequence);
-        if let Some(length) = length {
-            self.path.sent(now, sequence, length, is_repeat);
+        match load {
+            Load::None => {}
+            Load::Packet(length) => self.path.sent(now, sequence, length, is_repeat),
+            Load::Answer { length, was_lost } => self.path.sent(now, sequence, length, was_lost),
         }
         is_repeat
-    }
-
-    /// Like [`Sender::on_sent`], for an item that the role asks for. A repeat may only mean that the request was
-    /// lost, so it counts against the path only if the answer `was_lost`.
-    pub(crate) fn on_requested(
-        &mut self,
-        now: Nanos,
-        item: u64,
-        sequence: u64,
-        length: usize,
-        was_lost: bool,
-    ) -> bool {
-        self.path.sent(now, sequence, length, was_lost);
-        self.sendings.mark(item, now, sequence)
     }
 
     /// Whether a packet that nobody confirms may leave: see [`Controller::try_send_extra`].
     pub(crate) fn try_send_extra(&mut self, now: Nanos, length: usize, may_borrow: bool) -> bool {
         self.path.try_send_extra(now, length, may_borrow)
-    }
-
-    /// From now on the sender's link carries each new packet this often.
-    #[inline]
-    pub(crate) fn set_copies(&mut self, copies: usize) {
-        self.path.set_copies(copies);
     }
 
     /// Packets take an unknown path from now on, and begin with a `window` of so many bytes.

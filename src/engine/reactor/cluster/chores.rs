@@ -4,6 +4,7 @@
 //! them in every turn.
 
 use super::ClusterRuntime;
+use crate::clock::nanos;
 use paxos_core::limits::MS;
 use paxos_core::protocol::{Nanos, Process};
 
@@ -43,6 +44,11 @@ impl ClusterRuntime {
     pub fn put_chores_off(&mut self) -> bool {
         self.chores.deadline = self.chores.deadline.min(self.chores.done + ACTIVE_FOR);
         !self.node.has_stopped_role()
+    }
+
+    /// Whether the roles have heard of no decision for a heartbeat.
+    pub fn is_idle(&self, now: Nanos) -> bool {
+        now >= self.advanced.1 + nanos(self.conf.heartbeat)
     }
 
     /// Logs what is due, and plans the next chores.

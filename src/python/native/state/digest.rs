@@ -1,8 +1,10 @@
 //! The digest of a state: SHA-256 of its JSON, sorted and without empty fields.
 //!
-//! Replicas of release 0.4 compute the same number. That JSON repeats shared objects, so it has no end
-//! if the state has a cycle. Such a state gets the hash of its graph instead. So does one that is too
-//! deep or too large as a tree for release 0.4 to digest.
+//! The number must never change, because a recorded shape holds the digests of defaults and of enum members
+//! (`describe_value` in `_state_shape.py`).
+//!
+//! The JSON repeats shared objects, so it has no end if the state has a cycle. Such a state gets the hash
+//! of its graph instead. So does one that is too deep or too large as a tree.
 
 use super::graph::{Body, Cell, Graph, ROOT};
 use super::hashes::{Hashes, Precision};

@@ -8,7 +8,8 @@ use std::sync::Arc;
 
 /// Reading a piece back holds the GIL for a few milliseconds.
 const PIECE: usize = 64 << 10;
-/// Release 0.4 reads a shared tuple only as copies. So a snapshot repeats up to this many cells.
+/// A snapshot writes a shared tuple as copies, up to this many cells. The log records hashes of such texts
+/// (`describe_start` in `_state_shape.py`), so they must not depend on whether equal tuples are one object.
 const REPEATS_MAX: u64 = 1 << 25;
 
 pub struct Encoder {

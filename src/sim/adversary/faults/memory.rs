@@ -225,4 +225,19 @@ impl Adversary {
             }
         }
     }
+
+    /// Slow disks have several frames in flight at each crash. A start needs some writes to find its disk slow.
+    pub(super) fn overlap_is_cut_short(&mut self, _: &World) {
+        if self.cluster.durable {
+            let (one, bytes) = (format!("acceptor {}", self.acceptor()), self.chance.pick(&[20, 20, 1400]));
+            let whose = self.chance.pick(&[one.as_str(), "acceptors"]).to_owned();
+            self.say(format!("disk of {whose} takes 3ms"));
+            self.next_client(&format!("300 values of {bytes} bytes at 1500/s"));
+            let (how, time) =
+                (self.chance.pick(&["crash", "cut the power of"]), self.chance.between(80, 180));
+            self.say(format!("pass {time}ms"));
+            self.say(format!("{how} {one}"));
+            self.say(format!("revive {one}"));
+        }
+    }
 }

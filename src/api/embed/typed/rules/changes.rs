@@ -1,5 +1,6 @@
 //! Which differences between a recorded shape and that of a release would lose data.
 
+use super::integers;
 use crate::embed::typed::difference::{self, Difference};
 use crate::embed::typed::schema::{RUST, Schema, Type};
 use serde_json::{Value, json};
@@ -7,11 +8,11 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::ptr;
 
 /// Fails with the first harmful change, and a safe way to make it.
-pub fn check(recorded: &Schema, own: &Schema) -> Result<(), String> {
+pub fn check(recorded: &Schema, own: &Schema, has_new_version: bool) -> Result<(), String> {
     for (is_command, root, before, now) in
         [(true, "command", &recorded.commands, &own.commands), (false, "state", &recorded.state, &own.state)]
     {
-        ChangeFinder { recorded, own, is_command, seen: HashSet::new() }.compare(root, before, now).map_err(
+        ChangeFinder { recorded, own, is_command, has_new_version, seen: HashSet::new() }.compare(root, before, now).map_err(
             |change| {
                 format!(
                     "this release does not fit the active version of the service: {change}. To discard all data \
@@ -58,6 +59,8 @@ struct ChangeFinder<'a> {
     recorded: &'a Schema,
     own: &'a Schema,
     is_command: bool,
+    /// The release has a later version than the active one.
+    has_new_version: bool,
     /// Types may be recursive, so each pair is compared once.
     seen: HashSet<[*const Type; 2]>,
 }
@@ -103,6 +106,14 @@ impl ChangeFinder<'_> {
                     || self.recorded.scalar_type(before) == self.own.scalar_type(now) =>
             {
                 Ok(())
+            }
+            (Type::Scalar(before), Type::Scalar(now)) if integers::is_wider([before, now]) => {
+                self.has_new_version.ok_or_else(|| {
+                    format!(
+                        "`{path}` was `{before}` and is now `{now}`. A wider integer needs a new version, and must \
+                         keep its former range until that version is active"
+                    )
+                })
             }
             (Type::Option(before), Type::Option(now)) => self.compare(path, before, now),
             (Type::List(before), Type::List(now)) | (Type::Set(before), Type::Set(now)) => {

@@ -2,7 +2,6 @@
 
 use super::unseen::Unseen;
 use super::*;
-use paxos_replica::service::CommandRules;
 
 macro_rules! types {
     ($($item:item)*) => {$(

@@ -288,3 +288,22 @@ fn a_recursive_enum_has_a_whole_outline() {
         Some(".left.rate"),
     );
 }
+
+#[test]
+fn only_a_new_version_may_widen_an_integer_and_it_takes_the_wider_values_after_the_upgrade() {
+    let narrow = record_of::<BTreeMap<u8, u32>>().to_string();
+    let same_version =
+        super::super::adopt(&mut holder::<BTreeMap<u16, u64>>(None), Some(narrow.as_bytes()), 1);
+    assert!(same_version.err().unwrap().contains("needs a new version"));
+    let mut next = Typed::new(Holder::<BTreeMap<u16, u64>, 2> { value: None, restores: 0 });
+    let rules = super::super::adopt(&mut next, Some(narrow.as_bytes()), 1).unwrap().unwrap();
+    for (command, fits) in
+        [(r#"{"255":4294967295}"#, true), (r#"{"256":0}"#, false), (r#"{"0":4294967296}"#, false)]
+    {
+        let results = [rules.admit(command.as_bytes()), rules.conform(command.as_bytes())];
+        assert_eq!(results.map(|result| result.is_ok()), [fits; 2], "{command}");
+    }
+    let narrowed =
+        super::super::adopt(&mut next, Some(record_of::<BTreeMap<u16, u128>>().to_string().as_bytes()), 1);
+    assert!(narrowed.is_err());
+}

@@ -64,7 +64,8 @@ impl Eligibility {
         out: &mut Outbox,
     ) -> MembershipChange {
         let is_heeded = objection.start == self.setup.me.incarnation
-            && (state.membership().remembered_life(), state.complete_until()) == self.at_start;
+            && (state.membership().remembered().map(|(_, life)| life), state.complete_until())
+                == self.at_start;
         if !is_heeded {
             return MembershipChange::None;
         }

@@ -1,13 +1,13 @@
 //! What acceptors tell each other of their memories.
 
-use super::NewMember;
+use super::{Blank, Member, Membership, State};
 use crate::protocol::notice::{MembershipOrigin, Notice, Stop};
 use crate::protocol::outbox::{Outbox, To};
 use crate::protocol::safety::acceptor_state::AcceptorState;
 use crate::protocol::safety::epochs::epoch_of;
 use crate::protocol::{IgnoreReason, Nanos};
 use core::net::SocketAddr;
-use wire::{Ballot, Body, ExpiredLife, Hello, Join, JoinAnswer, Packet, Role, flags};
+use wire::{Ballot, Body, ExpiredLife, Hello, JoinAnswer, Packet, Role, flags};
 use zerocopy::IntoBytes;
 
 /// What a packet, or time, has made of an acceptor.
@@ -15,21 +15,10 @@ use zerocopy::IntoBytes;
 pub enum MembershipChange {
     /// What it was before.
     None,
-    /// An acceptor without memory, which may neither promise nor vote.
+    /// It belongs to no log now, and may neither promise nor vote.
     Blank,
-    /// A member, which may do both.
+    /// It belongs to a log, and may do both if it is a voter.
     Member,
-}
-
-/// A request of a blank acceptor.
-#[derive(Clone, Copy)]
-struct Question<'a> {
-    from: SocketAddr,
-    /// The place of the blank acceptor in the set.
-    at: usize,
-    /// It only asks who would help.
-    finds_out: bool,
-    join: &'a Join,
 }
 
 impl AcceptorState {
@@ -50,10 +39,12 @@ impl AcceptorState {
     pub fn start_outdated(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
         let membership = &mut self.membership;
         // The original of a recovered copy has founded that log already.
-        membership.log_id = membership.log_id.max(core::mem::take(&mut membership.founds));
+        if let State::Blank(Blank { founds: log_id @ 1.., .. }) = membership.state {
+            membership.state = State::Member(Member::new(log_id));
+        }
         if membership.is_member() && !membership.is_voter() {
             // A later list may give its former life a vote. With another life it is blank then.
-            membership.next_life();
+            membership.common.next_life();
             self.remember(out);
             return self.start(now, out);
         }
@@ -63,10 +54,10 @@ impl AcceptorState {
 
     /// Its memory has turned out to be an old copy, so it rejoins with its batches and without its life.
     pub fn distrust_memory(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
-        if self.membership.is_member() {
+        let State::Blank(blank) = &mut self.membership.state else {
             return self.become_blank(now, false, out);
-        }
-        self.membership.memory = None;
+        };
+        blank.memory = None;
         MembershipChange::None
     }
 
@@ -123,14 +114,14 @@ impl AcceptorState {
             return (false, MembershipChange::None);
         }
         if packet.sender.role != Role::Acceptor || !self.membership.is_voter() {
-            if self.membership.is_member() {
+            let State::Blank(blank) = &mut self.membership.state else {
                 let own = log_id == self.membership.log_id() || log_id == 0 && !packet.kind.info().names_log;
                 if !own {
                     out.ignore(IgnoreReason::OtherLog);
                 }
                 return (own, MembershipChange::None);
-            }
-            self.membership.heard_proposer(now, packet);
+            };
+            blank.on_proposer(now, packet);
             if let Body::Phase1a(_) = packet.body {
                 // It promises nothing, but it is there.
                 out.send(To::Peer(from), &Hello::greeting(out.host().level), &[]);
@@ -153,114 +144,106 @@ impl AcceptorState {
             out.ignore(IgnoreReason::NoVoter);
             return (false, MembershipChange::None);
         }
-        let change = match packet.body {
-            Body::Join(join) => {
-                if let Some(at) = self.membership.place_of(packet) {
-                    if latest {
-                        self.membership.heard_blank(now, at, packet.has(flags::DURABLE), join);
-                    }
-                    let finds_out = packet.has(flags::ASK);
-                    self.asked_for_help(now, Question { from, at, finds_out, join }, out);
-                }
-                MembershipChange::None
-            }
-            Body::NewLog(body, members) => {
-                let is_free = self.store().top() == 0 && !out.is_durable();
-                if self.membership.founded(packet, body, members)
-                    || is_free && self.membership.changes_sides(packet, body, members)
-                {
-                    let blind_until = self.blind_until();
-                    let joined = MembershipOrigin::Joined { blind_until, is_restored: true };
-                    self.become_member(if blind_until > 0 { joined } else { MembershipOrigin::Founded }, out)
-                } else {
-                    MembershipChange::None
-                }
-            }
-            Body::JoinAnswer(body, told) if self.membership.is_member() => {
-                // An acceptor that began anew in another log has not done so in this one.
-                let ours = log_id == self.membership.log_id();
-                if ours && self.membership.announced(packet, body, told) {
-                    self.become_blank(now, true, out) // others have noted down a later life of this acceptor
-                } else {
-                    MembershipChange::None
-                }
-            }
-            Body::JoinAnswer(..) => {
-                let joined = self.membership.helped(now, packet);
-                self.joined(joined, out)
-            }
-            Body::Witness(body, helped) => {
-                let joined = self.membership.witnessed(now, packet, body, helped);
-                self.joined(joined, out)
-            }
-            _ if !self.membership.is_member() => {
+        if let Body::Join(_) = packet.body {
+            self.on_join(now, from, packet, latest, out);
+            return (false, MembershipChange::None);
+        }
+        self.dispatch(now, packet, out)
+    }
+
+    /// Passes another acceptor's packet to the present state. Returns the same as [`AcceptorState::admit`].
+    #[inline]
+    fn dispatch(&mut self, now: Nanos, packet: &Packet<'_>, out: &mut Outbox) -> (bool, MembershipChange) {
+        let log_id = packet.header.log.get();
+        let is_free = self.store().top() == 0 && !out.is_durable();
+        let Membership { state, common, .. } = &mut self.membership;
+        let member = match (state, packet.body) {
+            (State::Blank(blank), Body::NewLog(..)) => blank.on_new_log(common, packet),
+            (State::Blank(blank), Body::JoinAnswer(..)) => blank.on_answer(common, now, packet),
+            (State::Blank(blank), Body::Witness(..)) => blank.on_witness(common, now, packet),
+            (State::Blank(_), _) => {
                 out.ignore(IgnoreReason::NoMember);
-                MembershipChange::None
+                None
             }
-            _ if log_id != self.membership.log_id() => {
+            (State::Member(member), Body::NewLog(..)) if is_free => member.change_sides(common, packet),
+            (State::Member(member), Body::JoinAnswer(body, told)) => {
+                // An acceptor that began anew in another log has not done so in this one.
+                if log_id == member.log_id && self.membership.announced(packet, body, told) {
+                    return (false, self.become_blank(now, true, out));
+                }
+                None
+            }
+            (State::Member(_), Body::NewLog(..) | Body::Witness(..)) => None,
+            (State::Member(member), _) if log_id == member.log_id => return (true, MembershipChange::None),
+            (State::Member(_), _) => {
                 out.ignore(IgnoreReason::OtherLog);
-                MembershipChange::None
+                None
             }
-            _ => return (true, MembershipChange::None),
         };
-        (false, change)
+        (false, member.map_or(MembershipChange::None, |member| self.enter(member, packet, out)))
     }
 
-    fn joined(&mut self, joined: Option<NewMember>, out: &mut Outbox) -> MembershipChange {
-        match joined {
-            None => MembershipChange::None,
-            Some(NewMember::Anew { fence }) => {
-                self.promise_fence(fence.max(self.promised()), out);
-                let blind_until = self.blind_until();
-                self.become_member(MembershipOrigin::Joined { blind_until, is_restored: false }, out)
+    /// Becomes the member that this packet has made of the acceptor.
+    fn enter(&mut self, member: Member, packet: &Packet<'_>, out: &mut Outbox) -> MembershipChange {
+        self.membership.state = State::Member(member);
+        let blind_until = self.blind_until();
+        let how = match packet.body {
+            Body::JoinAnswer(..) => {
+                self.promise_fence(self.membership.common.asked.max(self.promised()), out);
+                MembershipOrigin::Joined { blind_until, is_restored: false }
             }
-            Some(NewMember::Resumed) => {
+            Body::Witness(..) => {
                 self.vote_again();
-                self.become_member(MembershipOrigin::Resumed, out)
+                MembershipOrigin::Resumed
             }
-        }
+            _ if blind_until > 0 => MembershipOrigin::Joined { blind_until, is_restored: true },
+            _ => MembershipOrigin::Founded,
+        };
+        self.become_member(how, out)
     }
 
-    /// A blank acceptor asks for help.
-    fn asked_for_help(&mut self, now: Nanos, question: Question<'_>, out: &mut Outbox) {
-        let Question { at, join, .. } = question;
-        let member = self.membership.is_member();
-        if member && self.membership.tell_founder(at, join, out) {
-            return;
+    /// A blank acceptor asks for help. The answer has a promise, and the asker's life that is noted down or
+    /// could be.
+    fn on_join(&mut self, now: Nanos, from: SocketAddr, packet: &Packet<'_>, latest: bool, out: &mut Outbox) {
+        let Body::Join(join) = packet.body else { return };
+        let Some(at) = self.membership.common.place_of(packet) else { return };
+        if latest {
+            self.membership.heard_blank(now, at, packet.has(flags::DURABLE), join);
         }
-        if !member && let Some(later) = self.membership.later(now, at, join) {
-            return self.answer(question, later, self.promised(), 0, out); // it needs a larger life
-        }
-        if let Some(witness) = self.membership.witness(at, join) {
+        let common = &self.membership.common;
+        let later = match &self.membership.state {
+            State::Member(member) if member.is_founder(common, at, join.life.get()) => {
+                return member.tell_founders(common, out); // The asker has missed the founding.
+            }
+            State::Member(_) => None,
+            State::Blank(_) => common.later(now, at, join),
+        };
+        if later.is_none()
+            && let Some(witness) = self.membership.witness(at, join)
+        {
             self.remember(out);
-            let helped = self.membership.helped_lives();
-            return out.send(To::Peer(question.from), &witness, &[helped.as_bytes()]);
+            return out.send(To::Peer(from), &witness, &[self.membership.helped_lives().as_bytes()]);
         }
-        if !member {
-            return; // it cannot help
-        }
-        if join.remembers.get() > 0 || question.finds_out {
-            let joiner = join.life.get().max(self.membership.lives().of(at));
-            return self.answer(question, joiner, Ballot::floor(self.membership.epoch()), flags::ASK, out);
-        }
-        let Some((joiner, ballot, new)) = self.membership.help(at, join, self.promised()) else { return };
-        if new {
-            self.promise_fence(ballot, out);
-            self.remember(out);
-        }
-        self.answer(question, joiner, ballot, 0, out);
-    }
-
-    /// Answers a blank acceptor with the life of it that is noted down, or could be, and a promise.
-    fn answer(&self, question: Question<'_>, joiner: u64, ballot: Ballot, flags: u8, out: &mut Outbox) {
-        let former = self.membership.former(question.at, question.join);
-        let body = JoinAnswer { joiner: joiner.into(), former: former.into(), ..self.introduction(ballot) };
-        out.send_flagged(
-            To::Peer(question.from),
-            flags,
-            &body,
-            &[self.membership.lives().records().as_bytes()],
-        );
+        let (promised, floor) = (self.promised(), Ballot::floor(self.membership.epoch()));
+        let Membership { state, common, .. } = &mut self.membership;
+        let (joiner, ballot, flags) = match state {
+            State::Blank(_) if let Some(later) = later => (later, promised, 0), // The asker needs a larger life.
+            State::Blank(_) => return,
+            State::Member(_) if join.remembers.get() > 0 || packet.has(flags::ASK) => {
+                (join.life.get().max(common.lives.of(at)), floor, flags::ASK)
+            }
+            State::Member(member) => {
+                let Some((joiner, ballot, new)) = member.help(common, at, join, promised) else { return };
+                if new {
+                    self.promise_fence(ballot, out);
+                    self.remember(out);
+                }
+                (joiner, ballot, 0)
+            }
+        };
+        let former = self.membership.common.former(at, join).into();
+        let body = JoinAnswer { joiner: joiner.into(), former, ..self.introduction(ballot) };
+        out.send_flagged(To::Peer(from), flags, &body, &[self.membership.lives().records().as_bytes()]);
     }
 
     /// Tells the other acceptors of its life and its promise.
@@ -296,43 +279,43 @@ impl AcceptorState {
 
     /// The end of a turn in which it is blank: founds a log, or asks for help.
     pub fn seek_membership(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
-        if !self.membership.is_voter() {
-            return MembershipChange::None; // it waits for the list
+        let complete = self.complete_until();
+        let Membership { state: State::Blank(blank), is_voter: true, common, .. } = &mut self.membership
+        else {
+            return MembershipChange::None; // An acceptor without a vote waits for the list.
+        };
+        if let Some(member) = blank.found(common, now, complete, out) {
+            self.membership.state = State::Member(member);
+            let how = if complete == 0 { MembershipOrigin::Founded } else { MembershipOrigin::Recovered };
+            return self.become_member(how, out);
         }
-        if self.membership.found(now, self.complete_until(), out) {
-            let is_new = self.complete_until() == 0;
-            return self.become_member(
-                if is_new { MembershipOrigin::Founded } else { MembershipOrigin::Recovered },
-                out,
-            );
-        }
-        self.membership.ask(now, self.level, out);
-        match self.membership.outvoted(now) {
-            Some(new) => self.leave_log(now, self.membership.home(), new, out),
-            None => MembershipChange::None,
-        }
+        blank.ask(common, now, self.level, out);
+        let home = blank.home;
+        self.membership
+            .outvoted(now)
+            .map_or(MembershipChange::None, |new| self.leave_log(now, home, new, out))
     }
 
-    /// It is time for a blank acceptor to ask again. Returns when the next time is.
-    pub fn ask_again(&mut self, now: Nanos) -> Nanos {
-        self.membership.ask_again(now)
+    /// Lets a blank acceptor ask again. Returns when the next time is, or `None` for a member.
+    pub fn ask_again(&mut self, now: Nanos) -> Option<Nanos> {
+        let State::Blank(blank) = &mut self.membership.state else { return None };
+        Some(blank.ask_again(&mut self.membership.common, now))
     }
 
     /// Whether a member must begin anew, or stop, because too few others are in its log.
     pub fn look_around(&mut self, now: Nanos, out: &mut Outbox) -> MembershipChange {
-        if !self.membership.is_member() || !self.membership.is_voter() {
+        let (is_empty, winner) = (self.store().top() == 0, self.membership.outvoted(now));
+        let Membership { state: State::Member(member), is_voter: true, common, .. } = &mut self.membership
+        else {
             return MembershipChange::None;
-        }
+        };
         if !out.is_durable() {
-            self.membership.invite_rivals(now, out);
+            member.invite_rivals(common, now, out);
         }
-        if self.store().top() == 0 && self.membership.stranded(now) {
+        if is_empty && member.stranded(common, now, winner.is_some()) {
             return self.become_blank(now, false, out);
         }
-        match self.membership.outvoted(now) {
-            Some(new) => self.leave_log(now, self.membership.log_id(), new, out),
-            None => MembershipChange::None,
-        }
+        winner.map_or(MembershipChange::None, |new| self.leave_log(now, self.membership.log_id(), new, out))
     }
 
     /// A majority follows another log. An acceptor without a disk starts over, as after a restart.

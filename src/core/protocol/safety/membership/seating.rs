@@ -4,7 +4,7 @@
 use super::super::acceptor_state::AcceptorState;
 use super::super::epochs::{Listing, SealTally, epoch_of};
 use super::super::quorum::Acceptors;
-use super::{Membership, MembershipChange};
+use super::{Membership, MembershipChange, State};
 use crate::journal::LogMembership;
 use crate::protocol::members::SeatClaim;
 use crate::protocol::{MembershipOrigin, Nanos, Outbox, Setup, Stop, To};
@@ -26,7 +26,7 @@ impl Membership {
     #[inline]
     pub fn listing(&self) -> Listing {
         let listing = |list: &MemberList| {
-            let node = list.node(self.id)?;
+            let node = list.node(self.common.id)?;
             let successor = node.successor.as_ref().filter(|_| self.is_successor);
             Some(Listing { version: list.version, since: successor.map_or(node.since, |next| next.since) })
         };
@@ -39,7 +39,7 @@ impl Membership {
 
     /// The voters of its epoch. If it is none of them, only itself.
     pub fn voters(&self) -> &[u16] {
-        self.acceptors.ids()
+        self.common.acceptors.ids()
     }
 
     /// Whether it belongs to the voters of its epoch. Any other acceptor only copies the log.
@@ -56,18 +56,21 @@ impl Membership {
     /// Whether it is empty, and has yet to find itself in the list of a cluster that has one.
     #[inline]
     pub fn awaits_list(&self) -> bool {
-        self.expects_list && self.list.is_none() && self.bound_log().is_none()
+        self.common.expects_list && self.list.is_none() && self.bound_log().is_none()
     }
 
     /// The log whose lists count. `None`: it has nothing to lose, and takes the list of any log.
     #[inline]
     pub fn bound_log(&self) -> Option<u32> {
-        [self.log_id, self.holds()].into_iter().find(|log_id| *log_id != 0)
+        match &self.state {
+            State::Blank(blank) => Some(blank.holds()).filter(|log_id| *log_id != 0),
+            State::Member(member) => Some(member.log_id),
+        }
     }
 
     /// What a newer list makes of this very node.
     fn claim(&self, list: &MemberList, out: &Outbox) -> SeatClaim {
-        let Some(node) = list.node(self.id) else { return SeatClaim::Stranger };
+        let Some(node) = list.node(self.common.id) else { return SeatClaim::Stranger };
         let (own, host) = (self.listing(), out.host().whereabouts.as_ref());
         if self.bound_log().is_none() {
             host.map_or(SeatClaim::Holder, |host| host.claim(node))
@@ -77,7 +80,7 @@ impl Membership {
             SeatClaim::Stranger
         } else {
             // If the node has moved or has had another disk since this one was written, this one may be a copy.
-            host.filter(|_| node.moved > own.version || node.life > self.life)
+            host.filter(|_| node.moved > own.version || node.life > self.common.life)
                 .map_or(SeatClaim::Holder, |host| host.claim_to_hold(node))
         }
     }
@@ -108,18 +111,18 @@ impl Membership {
     /// its voters. So it has founded that log with an outdated configuration, and nobody could outvote it.
     pub(super) fn is_outgrown(&self, packet: &Packet<'_>) -> bool {
         matches!(packet.body, Body::Watermark(body) if body.ballot.get().epoch() > 0)
-            && !self.expects_list
+            && !self.common.expects_list
             && self.list.is_none()
-            && self.acceptors.len() == 1
+            && self.common.acceptors.len() == 1
             && self.is_member()
-            && ![0, self.log_id].contains(&packet.header.log.get())
+            && ![0, self.log_id()].contains(&packet.header.log.get())
     }
 }
 
 impl AcceptorState {
     /// The configuration lists other nodes than the founders, so the cluster has a log already.
     pub fn expect_list(&mut self) {
-        self.membership.expects_list = true;
+        self.membership.common.expects_list = true;
     }
 
     /// Somebody tells the member list.
@@ -205,7 +208,7 @@ impl AcceptorState {
         let (old, set) =
             (&mut self.membership, Membership::own_set(setup, Some(&list)).filter(|_| !is_successor));
         let keeps_seat = match &set {
-            Some(set) => old.is_voter && old.acceptors == *set,
+            Some(set) => old.is_voter && old.common.acceptors == *set,
             None => !old.is_voter && old.is_member() && old.epoch() == list.epoch,
         };
         if keeps_seat && old.is_successor == is_successor {
@@ -215,21 +218,23 @@ impl AcceptorState {
             }
             return Some(MembershipChange::None);
         }
-        let named = list.node(old.id).filter(|_| !is_successor).map_or(0, |node| node.life);
+        let named = list.node(old.common.id).filter(|_| !is_successor).map_or(0, |node| node.life);
         let remembered = old.remembered().map(|(_, life)| life);
         let is_named = remembered == Some(named);
-        let life = if is_named { named } else { old.life.max(named) };
+        let life = if is_named { named } else { old.common.life.max(named) };
         let lives = match set {
             Some(_) => list.voters().map(|node| node.life).collect(),
             None => heapless::Vec::from_iter([life]),
         };
-        let (epoch, blind_until, random) = (list.epoch, old.blind_until.max(list.begins), old.random.clone());
+        let (epoch, blind_until, random) =
+            (list.epoch, old.common.blind_until.max(list.begins), old.common.random.clone());
         let helped = lives.clone();
         let standing =
             LogMembership { life, log: list.log, blind_until, founds: 0, helped, lives, members: Some(list) };
         // A list may name other voters without a later epoch. Within one log a promise still never falls.
         let keeps_promise = self.membership.bound_log().is_some() && self.promised() > Ballot::floor(epoch);
-        self.membership = Membership { random, ..Membership::new(setup, &standing) };
+        self.membership = Membership::new(setup, &standing);
+        self.membership.common.random = random;
         if keeps_promise {
             self.forget_votes(false);
         } else {

@@ -38,6 +38,31 @@ fn standing(acceptors: u16) -> LogMembership {
     }
 }
 
+/// These pass an event to the state that handles it, as the acceptor does.
+impl Membership {
+    fn help(&mut self, at: usize, join: &Join, promised: Ballot) -> Option<(u64, Ballot, bool)> {
+        let State::Member(member) = &self.state else { panic!("only a member helps") };
+        member.help(&mut self.common, at, join, promised)
+    }
+
+    fn stranded(&mut self, now: Nanos) -> bool {
+        let is_outvoted = self.outvoted(now).is_some();
+        let State::Member(member) = &mut self.state else { panic!("only a member is stranded") };
+        member.stranded(&self.common, now, is_outvoted)
+    }
+
+    fn seek_with(&mut self, now: Nanos, packet: &Packet<'_>) {
+        let State::Blank(blank) = &mut self.state else { return };
+        let member = match packet.body {
+            Body::NewLog(..) => blank.on_new_log(&mut self.common, packet),
+            _ => blank.on_answer(&mut self.common, now, packet),
+        };
+        if let Some(member) = member {
+            self.state = State::Member(member);
+        }
+    }
+}
+
 impl Bench {
     /// Acceptor 1 of so many, a member of [`LOG`].
     fn member(acceptors: u16) -> Bench {
@@ -66,19 +91,15 @@ impl Bench {
         let latest = self.membership.heard(now, &packet);
         match packet.body {
             Body::Join(join) => {
-                let at = self.membership.place_of(&packet)?;
+                let at = self.membership.common.place_of(&packet)?;
                 if latest {
                     self.membership.heard_blank(now, at, packet.has(flags::DURABLE), join);
                 }
                 let helped = self.membership.help(at, join, Ballot::ZERO);
                 helped.map(|(life, _, new)| (life, new))
             }
-            Body::NewLog(body, members) => {
-                self.membership.founded(&packet, body, members);
-                None
-            }
-            Body::JoinAnswer(..) => {
-                self.membership.helped(now, &packet);
+            Body::NewLog(..) | Body::JoinAnswer(..) => {
+                self.membership.seek_with(now, &packet);
                 None
             }
             _ => None,
@@ -137,19 +158,19 @@ fn lives_tell_the_order_of_starts_and_where_there_are_none_the_starts_do() {
     let later = Join::new(21, Ballot::new(1, 2, 21));
     assert_eq!(bench.hears(0, (2, 12, 0), &later, &[]), Some((21, true)));
     bench.hears(0, (2, 12, LOG), &helped(21, (0, Ballot::ZERO)), U64::new(9).as_bytes());
-    assert!(bench.membership.recent(0, 1).is_none());
+    assert!(bench.membership.common.recent(0, 1).is_none());
     bench.hears(0, (2, 12, 0), &later, &[]);
-    assert!(bench.membership.recent(0, 1).is_none(), "a copy that comes late");
+    assert!(bench.membership.common.recent(0, 1).is_none(), "a copy that comes late");
     bench.hears(0, (2, 11, OTHER), &Hello { answered: 0.into() }, &[]);
-    assert!(bench.membership.elsewhere[1].is_none());
+    assert!(bench.membership.common.sightings[1].elsewhere.is_none());
     bench.hears(0, (2, 20, OTHER), &helped(20, (0, Ballot::ZERO)), U64::new(9).as_bytes());
-    assert!(bench.membership.elsewhere[1].is_none());
+    assert!(bench.membership.common.sightings[1].elsewhere.is_none());
 }
 
 #[test]
 fn who_founds_a_log_is_not_blind_in_it_whatever_it_was_in_another() {
     let mut bench = Bench::member(3);
-    bench.membership.blind_until = 10;
+    bench.membership.common.blind_until = 10;
     bench.membership.begin(0, Ballot::ZERO, 0, false);
     let life = bench.membership.life();
     let members = [FoundingMember::new(1, life), FoundingMember::new(2, 30)];
@@ -158,9 +179,9 @@ fn who_founds_a_log_is_not_blind_in_it_whatever_it_was_in_another() {
 
     for (log_id, blind_until) in [(LOG, 10), (OTHER, 0)] {
         let mut bench = Bench::member(3);
-        bench.membership.blind_until = 10;
+        bench.membership.common.blind_until = 10;
         bench.membership.begin(0, Ballot::ZERO, 0, false);
-        let (life, ballot) = (bench.membership.life(), bench.membership.asked);
+        let (life, ballot) = (bench.membership.life(), bench.membership.common.asked);
         let lives = [U64::new(life), U64::new(9), U64::new(9)];
         for id in [2, 3] {
             bench.hears(0, (id, 9, log_id), &helped(9, (life, ballot)), lives.as_bytes());
@@ -237,7 +258,7 @@ fn a_member_begins_anew_when_others_stay_blank_and_are_no_founders() {
     let mut bench = Bench::blank(3);
     let members = [FoundingMember::new(1, 9), FoundingMember::new(2, 10)];
     bench.hears(0, (2, 10, LOG), &NewLog::new(10), members.as_bytes());
-    bench.membership.members = [0; ACCEPTORS_MAX]; // as if somebody else had told of it
+    bench.membership.common.peers.iter_mut().for_each(|peer| peer.member_life = 0); // as if somebody else had told of it
     for now in [0, RECENT] {
         bench.hears_blank(now, 2, 10);
         bench.hears_blank(now, 3, 10);
@@ -284,14 +305,16 @@ impl Pair {
 
     /// What blank acceptor `blank` asks for by now, to every member.
     fn asks(&self, blank: usize) -> Vec<Flight> {
-        let Membership { life, asked, .. } = self.blanks[blank];
+        let CommonState { life, asked, .. } = self.blanks[blank].common;
         let join = Join::new(life, asked);
         (0..self.members.len()).map(|member| Flight::Asks { blank, member, join }).collect()
     }
 
     /// As at the end of a turn, or when the time to ask again has come.
     fn ask(&mut self, blank: usize, again: bool) {
-        if (core::mem::take(&mut self.blanks[blank].ask_due) || again) && !self.blanks[blank].is_member() {
+        if let State::Blank(state) = &mut self.blanks[blank].state
+            && (core::mem::take(&mut state.ask_due) || again)
+        {
             self.flying.extend(self.asks(blank));
         }
     }
@@ -312,9 +335,9 @@ impl Pair {
             Flight::Answers { blank, member, helped, lives } => {
                 let lives: Vec<U64> = lives.into_iter().map(U64::new).collect();
                 let packet = packet((member as u16 + 3, 9, LOG), &helped, lives.as_bytes());
-                let before = self.blanks[blank].asked;
-                self.blanks[blank].helped(0, &packet.parse());
-                self.raises[blank] += usize::from(self.blanks[blank].asked > before);
+                let before = self.blanks[blank].common.asked;
+                self.blanks[blank].seek_with(0, &packet.parse());
+                self.raises[blank] += usize::from(self.blanks[blank].common.asked > before);
                 self.ask(blank, false);
             }
         }

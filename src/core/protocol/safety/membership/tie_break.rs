@@ -5,49 +5,43 @@
 //! can change sides. It keeps its promise and has no vote to forget. To the other log it is a founder
 //! that has heard of the founding late.
 
-use super::{Membership, REMEMBERED};
+use super::{CommonState, Member, REMEMBERED};
 use crate::protocol::Nanos;
 use crate::protocol::outbox::Outbox;
-use wire::{FoundingMember, NewLog, Packet};
+use wire::{Body, FoundingMember, Packet};
 
-impl Membership {
+impl Member {
     /// Repeats who has founded this log, if one of them is heard in a log with a lower id.
-    pub(super) fn invite_rivals(&self, now: Nanos, out: &mut Outbox) {
+    pub(super) fn invite_rivals(&self, common: &CommonState, now: Nanos, out: &mut Outbox) {
         let is_rival = |(id, _): &(u16, u64)| {
-            let elsewhere = self.acceptors.index(*id).and_then(|at| self.elsewhere[at]);
+            let elsewhere = common.acceptors.index(*id).and_then(|at| common.sightings[at].elsewhere);
             elsewhere.is_some_and(|(log_id, heard)| log_id < self.log_id && now < heard + REMEMBERED)
         };
         if self.founders.iter().any(is_rival) {
-            self.tell_founders(out);
+            self.tell_founders(common, out);
         }
     }
 
-    /// Returns whether this member goes over to the log of this packet. It must have accepted nothing.
-    pub(super) fn changes_sides(
-        &mut self,
-        packet: &Packet<'_>,
-        body: &NewLog,
-        members: &[FoundingMember],
-    ) -> bool {
-        let (own, other) = (self.log_id, packet.header.log.get());
-        let is_fellow = |at: &usize| *at == self.at || self.members[*at] > 0 && self.elsewhere[*at].is_none();
-        let has_majority = (0..self.acceptors.len()).filter(is_fellow).count() >= self.acceptors.majority();
+    /// The member that this one becomes if it goes over to the log of this packet. It must have accepted nothing.
+    pub(super) fn change_sides(&self, common: &mut CommonState, packet: &Packet<'_>) -> Option<Member> {
+        let Body::NewLog(body, members) = packet.body else { return None };
+        let other = packet.header.log.get();
+        let is_fellow =
+            |at: &usize| common.peers[*at].member_life > 0 && common.sightings[*at].elsewhere.is_none();
+        let has_majority = common.others().filter(is_fellow).count() + 1 >= common.acceptors.majority();
         // An acceptor with another life there may have voted here, and forgotten it.
         let is_unchanged = |member: &FoundingMember| {
-            let known = self.acceptors.index(member.id.get()).map(|at| self.lives.of(at));
+            let known = common.acceptors.index(member.id.get()).map(|at| common.lives.of(at));
             known.is_some_and(|life| life == 0 || life == member.life.get())
         };
-        let is_empty = body.recovered_until.get() == 0 && self.blind_until == 0;
-        if own == 0 || other <= own || has_majority || !is_empty || !members.iter().all(is_unchanged) {
-            return false;
+        let is_empty = body.recovered_until.get() == 0 && common.blind_until == 0;
+        if other <= self.log_id || has_majority || !is_empty || !members.iter().all(is_unchanged) {
+            return None;
         }
-        self.log_id = 0;
-        if !self.founded(packet, body, members) {
-            self.log_id = own;
-            return false;
+        let member = Member::founder(common, packet)?;
+        for sighting in &mut common.sightings {
+            sighting.elsewhere.take_if(|(log_id, _)| *log_id == other);
         }
-        self.elsewhere.iter_mut().for_each(|heard| _ = heard.take_if(|(log_id, _)| *log_id == other));
-        self.stranded_since = None;
-        true
+        Some(member)
     }
 }

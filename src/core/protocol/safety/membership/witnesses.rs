@@ -1,10 +1,10 @@
 //! Others confirm that an acceptor has forgotten nothing, although a later life of it is known.
 
-use super::{Membership, NewMember, Offer};
+use super::{Blank, CommonState, Member, Membership, Offer, State};
 use crate::limits::ACCEPTORS_MAX;
 use crate::protocol::Nanos;
 use crate::protocol::safety::quorum::{Lives, lives};
-use wire::{Join, Packet, Witness};
+use wire::{Body, Join, Packet, Witness};
 use zerocopy::byteorder::big_endian::U64;
 
 /// What another acceptor confirmed.
@@ -21,7 +21,10 @@ pub(super) struct Confirmation {
 impl Membership {
     /// The log and the life that this acceptor remembers without a gap.
     pub fn remembered(&self) -> Option<(u32, u64)> {
-        if self.is_member() { Some((self.log_id, self.life)) } else { self.memory }
+        match &self.state {
+            State::Blank(blank) => blank.memory,
+            State::Member(member) => Some((member.log_id, self.life())),
+        }
     }
 
     /// The `at`-th acceptor asks to go on with its memory. Returns what this acceptor confirms, if
@@ -29,31 +32,33 @@ impl Membership {
     pub fn witness(&mut self, at: usize, join: &Join) -> Option<Witness> {
         let (log_id, own) = self.remembered()?;
         let (life, remembers) = (join.life.get(), join.remembers.get());
-        let whole = self.helped[at] <= remembers;
-        if remembers == 0 || !whole || self.lives.over(at, life) {
+        let whole = self.common.peers[at].helped <= remembers;
+        if remembers == 0 || !whole || self.common.lives.over(at, life) {
             return None;
         }
-        self.lives.learn(at, life);
+        self.common.lives.learn(at, life);
         Some(Witness { epoch: self.epoch().into(), ..Witness::new(life, own, log_id) })
     }
 
     /// The lives that a [`Witness`] tells of.
     pub fn helped_lives(&self) -> heapless::Vec<U64, ACCEPTORS_MAX> {
-        self.helped[..self.acceptors.len()].iter().map(|life| U64::new(*life)).collect()
+        self.common.helped().map(U64::new).collect()
     }
+}
 
-    /// Another acceptor has confirmed something. Returns how this acceptor became a member, if that
+impl Blank {
+    /// Another acceptor has confirmed something. Returns the member that this acceptor is again, if that
     /// was the last confirmation needed.
-    pub fn witnessed(
+    pub(super) fn on_witness(
         &mut self,
+        common: &CommonState,
         now: Nanos,
         packet: &Packet<'_>,
-        body: &Witness,
-        helped: &[U64],
-    ) -> Option<NewMember> {
-        let (at, (log_id, _)) = (self.place_of(packet)?, self.memory?);
+    ) -> Option<Member> {
+        let Body::Witness(body, helped) = packet.body else { return None };
+        let (at, (log_id, _)) = (common.place_of(packet)?, self.memory?);
         if (body.joiner.get(), body.remembered.get(), helped.len())
-            != (self.life, log_id, self.acceptors.len())
+            != (common.life, log_id, common.acceptors.len())
         {
             return None;
         }
@@ -61,39 +66,34 @@ impl Membership {
         if !in_doubt {
             self.offers[at] = Some(Offer { log_id, heard: now });
         }
-        let mut known = Lives::new(&self.acceptors);
+        let mut known = Lives::new(&common.acceptors);
         known.learn_all(lives(helped));
         self.confirmations[at] = Some(Confirmation { life: body.life.get(), in_doubt, helped: known });
-        if self.confirmed() < self.acceptors.witnesses() {
-            return None;
-        }
-        (self.log_id, self.memory) = (log_id, None);
-        (self.offers, self.confirmations) = ([None; ACCEPTORS_MAX], [const { None }; ACCEPTORS_MAX]);
-        Some(NewMember::Resumed)
+        (self.confirmed(common) >= common.acceptors.witnesses()).then(|| Member::new(log_id))
     }
 
     /// How many confirmations count.
-    fn confirmed(&self) -> usize {
+    fn confirmed(&self, common: &CommonState) -> usize {
         let mut counted = self.confirmations.clone();
         // One that does not count supports no other, so the rest must be looked at again.
-        while let Some(at) = (0..counted.len()).find(|at| !self.counts(*at, &counted)) {
+        while let Some(at) = (0..counted.len()).find(|at| !self.counts(common, *at, &counted)) {
             counted[at] = None;
         }
         counted.iter().flatten().count()
     }
 
     /// Whether the `at`-th acceptor's confirmation counts, if it gave one and all of these count.
-    fn counts(&self, at: usize, counted: &[Option<Confirmation>]) -> bool {
+    fn counts(&self, common: &CommonState, at: usize, counted: &[Option<Confirmation>]) -> bool {
         let Some(Confirmation { life, in_doubt, .. }) = counted[at] else { return true };
         if !in_doubt {
             // A process that was replaced may still answer from its former life.
             let mut others = self.confirmations.iter().flatten();
-            return !self.lives.over(at, life) && !others.any(|other| other.helped.over(at, life));
+            return !common.lives.over(at, life) && !others.any(|other| other.helped.over(at, life));
         }
         // The acceptor needs as many witnesses for its own memory. This acceptor is one of them.
         let others = counted.iter().enumerate().filter(|(other, _)| *other != at);
         let never_helped =
             others.filter(|(_, other)| other.as_ref().is_some_and(|o| o.helped.of(at) <= life));
-        never_helped.count() + usize::from(self.helped[at] <= life) >= self.acceptors.witnesses()
+        never_helped.count() + usize::from(common.peers[at].helped <= life) >= common.acceptors.witnesses()
     }
 }

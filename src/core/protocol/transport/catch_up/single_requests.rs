@@ -8,9 +8,9 @@
 //! While repairs come the process asks for nothing again. If it reads slowly, because a disk or
 //! other processes hold it up, the rest of the answer is in its receive buffer. More requests would
 //! only fill that with copies. A slow link also limits the [size](request_size) of each request, a busy one
-//! [lengthens the wait](patience), and a policer sets the [pace](request_pace).
+//! [lengthens the wait](extra_wait), and a policer sets the [pace](request_pace).
 
-mod patience;
+mod extra_wait;
 mod request_pace;
 mod request_size;
 
@@ -18,7 +18,7 @@ use crate::limits::{CATCH_UP_MAX, MS, US};
 use crate::protocol::random::Random;
 use crate::protocol::transport::sending::rto::PROBE_PACKETS;
 use crate::protocol::{Nanos, Notice, Outbox};
-use patience::Patience;
+use extra_wait::ExtraWait;
 use request_pace::{PartialAnswer, RequestPace};
 use request_size::RequestSize;
 use wire::Range;
@@ -42,7 +42,7 @@ pub(super) struct SingleRequests {
     random: Random,
     request_size: RequestSize,
     pace: RequestPace,
-    patience: Patience,
+    extra_wait: ExtraWait,
     /// How long the network takes for a request and its answer, with its queues.
     delay: Nanos,
     /// `None`: no gap is known.
@@ -92,7 +92,7 @@ impl SingleRequests {
             random: Random::new(seed),
             request_size: RequestSize::default(),
             pace: RequestPace::new(),
-            patience: Patience::default(),
+            extra_wait: ExtraWait::default(),
             delay: 0,
             waiting: None,
             flows: false,
@@ -123,11 +123,11 @@ impl SingleRequests {
             return None;
         }
         let network = if bounds.local_until.is_some() { 0 } else { out.host().round_trips.through_leader() };
-        let (is_lossy, extra) = (self.is_lossy(now, out), self.patience.extra(now, frontier));
+        let (is_lossy, extra) = (self.is_lossy(now, out), self.extra_wait.update(now, frontier));
         // On a lossy path, a copy is mostly the repair that another process has asked for. But whoever is far behind is
         // served alone, and its holes may come from its own copies.
         let shares_repairs = is_lossy && known - frontier <= CATCH_UP_MAX;
-        self.delay = network + if shares_repairs { 0 } else { extra } + self.request_size.backoff;
+        self.delay = network + if shares_repairs { 0 } else { extra };
         if self.flows {
             // Recent round trips include the queue of the answers, which would then justify itself.
             self.request_size.note_turn(now, network.min(2 * out.host().round_trips.distance));
@@ -147,7 +147,7 @@ impl SingleRequests {
 
     /// The repair of an instance came. It is for another process if it lies more than `near` below the frontier.
     pub(super) fn note_repair(&mut self, instance: u64, near: u64) {
-        self.patience.note_repair(instance);
+        self.extra_wait.note_repair(instance);
         let ours = |waiting: &Waiting| {
             instance.saturating_add(near) >= waiting.frontier
                 && waiting.asked.is_some_and(|asked| instance < asked)
@@ -308,7 +308,7 @@ impl SingleRequests {
         let late = overdue.filter(|_| (self.delay > 0 || may_queue) && !is_lost);
         self.probed = late.map(|_| until.min(frontier + PROBE_PACKETS as u64));
         if let Some(asked) = overdue {
-            self.patience.repeat(frontier..asked);
+            self.extra_wait.repeat(frontier..asked);
         }
         self.wait(now, frontier, late.or(Some(until)), silences, doublings);
         self.probed.unwrap_or(until)
@@ -322,10 +322,9 @@ impl SingleRequests {
         if let Some(asked) = overdue.filter(|_| self.probed.is_none() && has_link) {
             self.request_size.note_tail(now, asked.saturating_sub(self.highest.max(frontier)));
         }
-        if overdue.is_none() || self.probed.is_some_and(|until| frontier >= until) {
-            self.request_size.note_whole();
-        } else if let Some(is_crowded) = out.guest().is_crowded.filter(|_| has_link) {
-            self.request_size.note_partial(now, has_holes, is_crowded);
+        let is_partial = overdue.is_some() && self.probed.is_none_or(|until| frontier < until);
+        if let Some(is_crowded) = out.guest().is_crowded.filter(|_| is_partial && has_link) {
+            self.request_size.note_partial(now, has_holes, is_crowded, &mut self.extra_wait);
         }
         let partial = overdue.map(|_| PartialAnswer { repairs: self.request_size.repairs(), has_holes });
         let paced = self.pace.end_answer(now, partial, self.least_wait());

@@ -7,7 +7,7 @@
 
 use super::{Missing, Nanos, Outbox};
 use crate::limits::{CATCH_UP_MAX, MS, STREAM_MAX};
-use crate::protocol::transport::sending::{Confirmation, ItemFate, Sender, SenderSettings};
+use crate::protocol::transport::sending::{Confirmation, ItemFate, Load, Sender, SenderSettings, Turn};
 use wire::Range;
 
 /// The least time between two requests, in which the receiver can read the answer to the first.
@@ -68,7 +68,6 @@ impl Stream {
                 timeout: 4 * MS..50 * MS,
                 retransmit_timer: timer,
                 pace_timer: timer,
-                is_one_of_many: false,
                 collapses: false,
             }),
             timer,
@@ -119,8 +118,9 @@ impl Stream {
 
     /// When the silence shows that no answer is coming, if the network takes this time for one.
     pub(super) fn deadline(&self, path: Nanos) -> Nanos {
-        let wait = if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.network_round_trip() };
-        self.served_at + path + wait + self.sender.timeout()
+        let wait =
+            if self.heard_until == 0 { FIRST_WAIT } else { 2 * self.sender.estimate().network_round_trip };
+        self.served_at + path + wait + self.sender.estimate().timeout
     }
 
     /// The end of the instances that the next request may name.
@@ -145,25 +145,27 @@ impl Stream {
         bounds: Bounds,
         out: &mut Outbox,
     ) -> Missing {
-        let burst = BURST.max(2 * self.sender.carries(BURST_TIME.min(now - self.asked_at)) / self.packet);
+        let burst = BURST.max(
+            2 * self.sender.estimate().capacity.within(BURST_TIME.min(now - self.asked_at)) / self.packet,
+        );
         let end = self.sequence + bounds.instances.min(burst.div_ceil(bounds.packets_each));
         let (mut request, mut cut_at) = (Missing::new(), None);
         let instances =
             missing.iter().flat_map(|range| (range.first..range.until).map(|at| (at, at == range.first)));
         let length = (bounds.packets_each * self.packet) as usize;
-        if self.sender.is_review_due(now) {
-            let lost = instances.clone().map(|(instance, _)| self.sender.sending(instance));
-            let lost = lost.filter(|sending| sending.times > 0 && sending.is_overtaken(self.heard_until));
-            self.sender.on_review(now, lost.count() * length);
-        }
+        self.sender.begin_turn(now, Turn { is_drained: false, copies: 1 }, |sender| {
+            let asked = instances.clone().map(|(instance, _)| sender.item(instance).sending);
+            asked.filter(|sending| sending.times > 0 && sending.is_overtaken(self.heard_until)).count()
+                * length
+        });
         for (instance, is_first) in instances {
-            let sending = self.sender.sending(instance);
+            let sending = self.sender.item(instance).sending;
             if sending.times > 0 {
                 if !matches!(self.sender.judge(now, instance, self.heard_until, out), ItemFate::Lost(_)) {
                     continue;
                 }
                 // If nothing came before it in its answer, the request itself was probably lost.
-                if instance > 0 && self.sender.sending(instance - 1).at == sending.at && is_first {
+                if instance > 0 && self.sender.item(instance - 1).sending.at == sending.at && is_first {
                     cut_at = Some(sending.at);
                 }
             }
@@ -171,19 +173,23 @@ impl Stream {
             if is_cut {
                 self.sender.on_loss(now, instance);
             }
-            if self.sequence == end || request.is_full() || !self.sender.has_room() {
+            if self.sequence == end || request.is_full() || !self.sender.estimate().has_room {
                 break;
             }
             match request.last_mut().filter(|last| last.until == instance) {
                 Some(last) => last.until += 1,
                 None => request.push(Range::new(instance, instance + 1)).expect("the request is not full"),
             }
-            self.waste += i64::from(self.sender.on_requested(now, instance, self.sequence, length, is_cut));
+            let load = Load::Answer { length, was_lost: is_cut };
+            self.waste += i64::from(self.sender.on_sent(now, instance, self.sequence, load));
             (self.sequence, self.asked_until) = (self.sequence + 1, self.asked_until.max(instance + 1));
         }
         if !request.is_empty() {
-            let pause =
-                if self.sequence == end { 0 } else { self.sender.network_round_trip() / SHORT_REQUESTS };
+            let pause = if self.sequence == end {
+                0
+            } else {
+                self.sender.estimate().network_round_trip / SHORT_REQUESTS
+            };
             (self.asked_at, self.next_at) = (now, now + pause.max(SPACING));
             out.arm(self.timer, self.next_at);
         }

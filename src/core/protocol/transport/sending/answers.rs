@@ -14,7 +14,8 @@ pub(crate) struct Answer {
     /// An item that the receiver lacked in its last answer, and has now.
     pub closed_hole: Option<u64>,
     pub arrivals: Option<Arrivals>,
-    pub progress: Progress,
+    /// It is the answer that the role has waited for.
+    pub is_progress: bool,
 }
 
 /// How many of the items from `first` on have reached a receiver, and how many have not.
@@ -22,15 +23,6 @@ pub(crate) struct Arrivals {
     pub first: u64,
     pub arrived: u64,
     pub lost: u64,
-}
-
-/// Whether an answer is the one that the role has waited for.
-#[derive(Clone, Copy)]
-pub(crate) enum Progress {
-    None,
-    /// Other receivers must still answer, and their copies have crossed the same link.
-    Partial,
-    Whole,
 }
 
 /// How far the packets have left the path. With several receivers, a majority must have them.
@@ -65,26 +57,22 @@ impl Sender {
     /// A receiver has answered. Returns whether that has measured a round trip.
     #[inline(always)]
     pub(crate) fn on_answer(&mut self, now: Nanos, answer: Answer) -> bool {
-        if let Some(sending) = answer.closed_hole.map(|item| self.sending(item))
+        if let Some(sending) = answer.closed_hole.map(|item| self.sendings.get(item))
             && (sending.times == 1 || sending.sequence >= answer.heard_until)
         {
             self.path.note_reordering(now); // No repeat can have brought the item.
         }
         if let Some(Arrivals { first, arrived, lost }) = answer.arrivals {
-            self.path.count_arrivals(now, self.sending(first).at, arrived, lost);
+            self.path.count_arrivals(now, self.sendings.get(first).at, arrived, lost);
         }
         // The answer to a repeated item may be to either copy (RFC 6298 §3).
-        let timed = answer.newest.map(|item| self.sending(item)).filter(|sending| sending.times == 1);
+        let timed = answer.newest.map(|item| self.sendings.get(item)).filter(|sending| sending.times == 1);
         if let Some(sending) = timed {
             self.rto.measured(now.saturating_sub(sending.at));
         }
-        match answer.progress {
-            Progress::None => {}
-            Progress::Partial => self.rto.answered_in_part(answer.heard_until),
-            Progress::Whole => {
-                self.has_progressed = true;
-                self.rto.answered(now, answer.heard_until);
-            }
+        if answer.is_progress {
+            self.has_progressed = true;
+            self.rto.answered(now, answer.heard_until);
         }
         timed.is_some()
     }
@@ -101,7 +89,7 @@ impl Sender {
         heard_until: u64,
         is_fresh: bool,
     ) -> Option<u64> {
-        let sending = self.sending(item);
+        let sending = self.sendings.get(item);
         // An item that was asked for twice and comes this soon answers the earlier request.
         let is_early = now - sending.at < self.path.distance();
         let seemed_lost = sending.is_overtaken(heard_until) && now >= self.path.may_arrive_until(sending.at);
@@ -121,17 +109,11 @@ impl Sender {
         self.path.confirm(now, confirmation.until, confirmation.is_prompt);
     }
 
-    /// No item is in flight any more, although some packets may never be confirmed.
-    #[inline]
-    pub(crate) fn on_drained(&mut self) {
-        self.path.forget_flight();
-    }
-
     /// Judges an item that a receiver lacks, which has heard the packet before `heard_until`. If the item may
     /// only be late, the pace timer fires when that has ended.
     #[inline]
     pub(crate) fn judge(&self, now: Nanos, item: u64, heard_until: u64, out: &mut Outbox) -> ItemFate {
-        let sending = self.sending(item);
+        let sending = self.sendings.get(item);
         if sending.is_overtaken(heard_until) {
             let until = self.path.may_arrive_until(sending.at);
             if now >= until {
@@ -144,27 +126,10 @@ impl Sender {
 
     /// An item is lost, and the role needs to repeat it.
     pub(crate) fn on_loss(&mut self, now: Nanos, item: u64) {
-        self.path.lost(now, self.sending(item).at);
+        self.path.lost(now, self.sendings.get(item).at);
         // Timeouts alone could mean a slow disk, and a loss alone could be random.
         if self.settings.collapses && self.rto.is_backed_off() {
             self.path.collapse();
         }
-    }
-
-    /// Whether an item should have arrived by now.
-    pub(crate) fn is_overdue(&self, now: Nanos, item: u64) -> bool {
-        let sending = self.sending(item);
-        sending.times > 1 || sending.times == 1 && now >= sending.at + self.rto.timeout()
-    }
-
-    /// Whether the role must call [`Sender::on_review`] before it sends more.
-    #[inline]
-    pub(crate) fn is_review_due(&self, now: Nanos) -> bool {
-        self.path.is_review_due(now)
-    }
-
-    /// Reports how many bytes are `overdue`, so that the controller can detect a policer.
-    pub(crate) fn on_review(&mut self, now: Nanos, overdue: usize) {
-        self.path.review(now, overdue);
     }
 }

@@ -15,10 +15,7 @@
 //!
 //! RFC 8085 §3.1 asks that every timeout slow the sender. This controller departs from that for the same reason.
 //!
-//! A receiver that asks for a stream can use the controller too, because a request stands for its answer. It asks
-//! when [`Controller::is_clear`], and passes the bytes that it has asked for to [`Controller::sent`]. It reports
-//! the answers to [`Controller::confirm`] and [`Controller::count_arrivals`].
-//!
+//! A receiver that asks for a stream can use the controller too, because a request stands for its answer.
 //! Without multicast, each packet of a leader may cross its link in many copies. All bounds then shrink in proportion.
 
 mod distance;
@@ -88,6 +85,22 @@ struct Ceiling {
     cautious_until: Nanos,
 }
 
+/// What bounds the present pace: a rate in bytes per second, and the bytes in flight for each round trip.
+#[derive(Clone, Copy)]
+pub(crate) struct Capacity {
+    rate: u64,
+    limit: u64,
+    round_trip: Nanos,
+}
+
+impl Capacity {
+    /// How many bytes arrive in this time.
+    #[inline]
+    pub(crate) fn within(self, time: Nanos) -> u64 {
+        (self.rate.saturating_mul(time) / SECOND).min(self.limit.saturating_mul(time) / self.round_trip)
+    }
+}
+
 /// The congestion controller of one path.
 pub(crate) struct Controller {
     packet: u64,
@@ -128,9 +141,7 @@ pub(crate) struct Controller {
     /// The limit while the sender drains its queue.
     drain: Option<u64>,
     ceiling: Option<Ceiling>,
-    /// Many clients may share one short queue, so their ceilings can fall below [`PACKETS_MIN`]. Only the pacer heeds that.
-    is_one_of_many: bool,
-    policer: Policer,
+    pub policer: Policer,
     /// When the path will have carried what was paced.
     paced_until: Nanos,
     /// For the packets that nobody confirms.
@@ -166,15 +177,10 @@ impl Controller {
             excess_since: None,
             drain: None,
             ceiling: None,
-            is_one_of_many: false,
             policer: Policer::new(packet.min(ETHERNET_PACKET) as u64),
             paced_until: 0,
             extras: TokenBucket::default(),
         }
-    }
-
-    pub(crate) fn one_of_many(self) -> Controller {
-        Controller { is_one_of_many: true, ..self }
     }
 
     /// From now on the sender's link carries each new packet this often. Beyond [`COPIES_FEW`], the
@@ -190,12 +196,6 @@ impl Controller {
             let scale = |bytes: &mut u64| *bytes = bytes.saturating_mul(unit).div_ceil(former);
             scale(&mut self.window);
             self.ceiling.iter_mut().for_each(|ceiling| scale(&mut ceiling.bytes));
-            // Behind a policer, a leader with jumbo packets often loses its relays and sends all copies itself.
-            // With shorter packets, a lower pace would only do harm where a full queue passes for a policer.
-            let whole = ETHERNET_PACKET as u64;
-            if self.packet > whole {
-                self.policer.set_packet((whole * unit / self.packet).max(whole / 4));
-            }
         }
     }
 
@@ -206,6 +206,7 @@ impl Controller {
     }
 
     /// The bytes that count as one packet in every bound.
+    #[inline]
     pub(crate) fn unit(&self) -> u64 {
         self.unit
     }
@@ -217,7 +218,6 @@ impl Controller {
         let unconfirmed = core::mem::take(&mut self.unconfirmed);
         *self = Controller {
             unconfirmed,
-            is_one_of_many: self.is_one_of_many,
             policer: self.policer,
             ..Controller::new(self.packet as usize, window, 0)
         };
@@ -254,17 +254,20 @@ impl Controller {
     }
 
     /// What the path carries, in bytes per second. A sender that has too little to send never lowers it.
+    #[inline]
     pub(crate) fn rate(&self) -> u64 {
         self.rate
     }
 
-    /// How many bytes arrive in this time at the present pace. The samples alone would count lost ones too.
-    pub(crate) fn carries(&self, time: Nanos) -> u64 {
-        (self.recent.rate.min(self.policer.rate().unwrap_or(u64::MAX)).saturating_mul(time) / SECOND)
-            .min(self.limit().saturating_mul(time) / self.round_trip.max(1))
+    /// The samples alone would count lost bytes too, so a policer's pace bounds their rate.
+    #[inline]
+    pub(crate) fn capacity(&self) -> Capacity {
+        let rate = self.recent.rate.min(self.policer.rate().unwrap_or(u64::MAX));
+        Capacity { rate, limit: self.limit(), round_trip: self.round_trip.max(1) }
     }
 
     /// How long the bytes in flight take to arrive, at the recent rate.
+    #[inline]
     pub(crate) fn flight_time(&self) -> Nanos {
         (self.sent - self.confirmed).saturating_mul(SECOND).checked_div(self.recent.rate).unwrap_or(0)
     }
@@ -295,7 +298,7 @@ impl Controller {
 
     /// How many packets to repeat after a timeout, if the longest puts so many bytes on the link.
     pub(crate) fn probes(&self, length: usize) -> usize {
-        if self.is_below_floor() || !self.has_room() { 1 } else { packets_for(PROBE_PACKETS, length).max(1) }
+        if self.has_room() { packets_for(PROBE_PACKETS, length).max(1) } else { 1 }
     }
 
     #[inline]
@@ -345,17 +348,6 @@ impl Controller {
             let longest = self.round_trip() * self.packet.div_ceil(self.floor());
             self.paced_until = until.min(now + BURST + longest.min(ROUND_TRIP_MAX));
         }
-    }
-
-    /// Whether the sender should call [`Controller::review`] before it sends more.
-    #[inline]
-    pub(crate) fn is_review_due(&self, now: Nanos) -> bool {
-        self.policer.is_period_over(now, self.round_trip())
-    }
-
-    /// So many of the bytes that were sent should have arrived by now, and have not.
-    pub(crate) fn review(&mut self, now: Nanos, overdue: usize) {
-        self.policer.end_period(now, overdue as u64);
     }
 
     /// Whether a packet that nobody confirms may leave, and counts it if so. Such packets get the same limit in
@@ -424,7 +416,7 @@ impl Controller {
         // A shaper lets a short burst pass at any speed, so only a longer time proves a rate.
         let is_saturated = (self.has_queue() || self.is_policed()) && self.drain.is_none();
         let proven = flight.min(self.limit()) * SECOND / round_trip.max(NOISE);
-        self.rate = if is_saturated { self.carries(SECOND) } else { self.rate.max(proven) };
+        self.rate = if is_saturated { self.capacity().within(SECOND) } else { self.rate.max(proven) };
         self.update_base(now, sample);
         self.update_window(now, sample);
         self.raise_ceiling(now, bytes);
@@ -450,7 +442,7 @@ impl Controller {
     pub(crate) fn overflowed(&mut self, now: Nanos, sent_at: Nanos) {
         if self.ceiling.is_none_or(|ceiling| sent_at >= ceiling.lowered_at) {
             let used = self.ceiling.map_or(u64::MAX, |ceiling| ceiling.bytes).min(self.recent.flight);
-            let bytes = (used * 3 / 4).max(if self.is_one_of_many { self.packet } else { self.floor() });
+            let bytes = (used * 3 / 4).max(self.floor());
             // Only a loss of paced packets shows that the path is full. A mere burst can overflow a short queue.
             let caution = self.ceiling.map_or(0, |_| CAUTION.min(CAUTION_ROUND_TRIPS * self.round_trip));
             self.ceiling = Some(Ceiling { bytes, lowered_at: now, cautious_until: now + caution });
@@ -462,11 +454,6 @@ impl Controller {
     /// any more. It begins anew at the floor, and doubles in each round trip (RFC 9002 §7.6).
     pub(crate) fn collapse(&mut self) {
         self.window = self.floor();
-    }
-
-    /// See [`Policer::note_stall`].
-    pub(crate) fn note_stall(&mut self, now: Nanos, progress: Nanos, probe_bytes: usize) {
-        self.policer.note_stall(now, progress, probe_bytes);
     }
 
     /// Each run of packets costs a round of answers. So a full window must open by a quarter, or else it would
@@ -525,12 +512,7 @@ impl Controller {
     /// Whether this sender has enough to send that a queue may be its own.
     #[inline]
     fn is_loaded(&self) -> bool {
-        self.recent.flight >= self.floor() * 3 / 4 || self.is_below_floor()
-    }
-
-    #[inline]
-    fn is_below_floor(&self) -> bool {
-        self.ceiling.is_some_and(|ceiling| ceiling.bytes < self.floor())
+        self.recent.flight >= self.floor() * 3 / 4
     }
 
     #[inline]

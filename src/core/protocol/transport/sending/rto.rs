@@ -22,9 +22,6 @@ const FIRST_MAX: Nanos = 20 * MS;
 /// After a timeout that came too early, the next ones are longer for this time, but no longer than that.
 const CAUTION: Nanos = 2_000 * MS;
 const CAUTIOUS_MAX: Nanos = 200 * MS;
-/// What a byte takes at 2 Mbit/s. Probes ignore the window, so the back-off goes on until they need
-/// no more than that rate.
-const PROBE_BYTE_TIME: Nanos = 4_000;
 
 /// A shorter round trip is that of a LAN, for which the fixed timeouts are made.
 pub const NEAR: Nanos = MS;
@@ -36,7 +33,7 @@ pub struct RoundTrips {
     pub quorum: Nanos,
     /// To the farthest proposer or acceptor.
     pub farthest: Nanos,
-    /// The same by the least sample ever. A link that stays full stretches all the recent ones.
+    /// The same by the least sample, however old. A link that stays full stretches all the recent ones.
     pub distance: Nanos,
 }
 
@@ -61,25 +58,13 @@ pub struct Rto {
     probe: Option<(u64, Nanos)>,
     /// The least timeout since one came too early, and until when. Each timeout halves it.
     caution: (Nanos, Nanos),
-    /// What the last timeout put on the sender's link, with all copies.
-    probe_bytes: u64,
 }
 
 impl Rto {
-    /// The timeout is at least `min`. It exceeds `max` only on a long path, after long probes, or after
-    /// a timeout that came too early. Until it is measured, the round trip counts as 10 × `min`.
+    /// The timeout is at least `min`. It exceeds `max` only on a long path, or after a timeout that
+    /// came too early. Until it is measured, the round trip counts as 10 × `min`.
     pub fn new(min: Nanos, max: Nanos) -> Rto {
-        Rto {
-            smoothed: None,
-            variation: 0,
-            doublings: 0,
-            min,
-            max,
-            path: 0,
-            probe: None,
-            caution: (0, 0),
-            probe_bytes: 0,
-        }
+        Rto { smoothed: None, variation: 0, doublings: 0, min, max, path: 0, probe: None, caution: (0, 0) }
     }
 
     /// A round trip was measured on something that was sent once (RFC 6298 §3: Karn).
@@ -106,7 +91,6 @@ impl Rto {
     /// A timeout passed in vain.
     pub fn expired(&mut self) {
         self.doublings = (self.doublings + 1).min(DOUBLINGS_MAX);
-        self.probe_bytes = 0;
     }
 
     /// The timeout has passed, and the packets from this sequence number on repeat earlier ones.
@@ -116,26 +100,9 @@ impl Rto {
         self.expired();
     }
 
-    /// One of those probes has put so many bytes on the sender's link.
-    pub fn count_probe(&mut self, bytes: usize) {
-        self.probe_bytes += bytes as u64;
-    }
-
-    /// Those probes are unlikely to help, so the back-off skips to where it limits their rate.
-    pub fn limit_probe_rate(&mut self) {
-        while self.doubled() < self.probe_bytes * PROBE_BYTE_TIME && self.doublings < DOUBLINGS_MAX {
-            self.doublings += 1;
-        }
-    }
-
     /// Whether the back-off has reached `max`, which random loss seldom causes.
     pub fn is_backed_off(&self) -> bool {
         self.doubled() >= self.max
-    }
-
-    /// Whether a timeout has lately come too early, on a path that is slower than a LAN.
-    pub fn was_early(&self) -> bool {
-        self.caution.0 >= FIRST_MAX / 2
     }
 
     /// Whether [`Rto::answered`] has anything to decide.
@@ -158,25 +125,19 @@ impl Rto {
         }
     }
 
-    /// Like [`Rto::answered`], while other peers must still answer. If this one has not heard the last probes,
-    /// they wait at a slow link, and so do the copies for the others.
-    pub fn answered_in_part(&mut self, heard_until: u64) {
-        if self.probe.is_some_and(|(sequence, _)| heard_until <= sequence) {
-            self.limit_probe_rate();
-        }
-    }
-
+    #[inline]
     pub fn timeout(&self) -> Nanos {
-        let timeout = self.doubled().min(self.max.max(self.probe_bytes * PROBE_BYTE_TIME));
-        timeout.max(self.min + self.path * 3 / 2).max(self.caution.0)
+        self.doubled().min(self.max).max(self.min + self.path * 3 / 2).max(self.caution.0)
     }
 
+    #[inline]
     fn doubled(&self) -> Nanos {
         let base = self.smoothed.map_or(10 * self.min, |smoothed| smoothed + 4 * self.variation);
         base.clamp(self.min, FIRST_MAX) << self.doublings.saturating_sub(UNDOUBLED)
     }
 
     /// The round trip as far as it is known, after which an answer should have come.
+    #[inline]
     pub fn round_trip(&self) -> Nanos {
         self.smoothed.unwrap_or(MS).max(self.path)
     }
@@ -209,32 +170,6 @@ mod tests {
         assert_eq!(rto.timeout(), 80 * MS);
         rto.probes(130 * MS, 20);
         assert_eq!(rto.timeout(), 40 * MS, "one loss does not show that the queue has gone");
-    }
-
-    #[test]
-    fn probes_that_wait_at_a_slow_link_delay_the_next_ones() {
-        for (heard_until, timeout) in [(8, 10 * MS), (7, 160 * MS)] {
-            let mut rto = Rto::new(MS, 200 * MS);
-            rto.probes(10 * MS, 7);
-            rto.count_probe(28_000);
-            rto.answered_in_part(heard_until);
-            assert_eq!(rto.timeout(), timeout);
-        }
-    }
-
-    #[test]
-    fn long_probes_back_off_further_but_no_sooner() {
-        for (bytes, longest) in [(6_000, 100 * MS), (75_000, 300 * MS)] {
-            let mut rto = Rto::new(MS, 100 * MS);
-            let timeouts = [0; 12].map(|_| {
-                rto.probes(0, 0);
-                rto.count_probe(bytes);
-                rto.timeout()
-            });
-            assert_eq!((timeouts[0], timeouts[11]), (10 * MS, longest));
-            rto.progress();
-            assert_eq!(rto.timeout(), 10 * MS);
-        }
     }
 
     #[test]

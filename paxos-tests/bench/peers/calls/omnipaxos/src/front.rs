@@ -33,6 +33,11 @@ impl Front {
         PollFd::new(&self.bell, PollFlags::IN)
     }
 
+    /// Ends the server's wait.
+    pub fn ring(&self) {
+        rustix::io::write(&self.bell, &1u64.to_ne_bytes()).expect("the counter is far from full");
+    }
+
     pub fn silence(&self) {
         let _ = rustix::io::read(&self.bell, &mut [0; 8]);
     }
@@ -54,7 +59,7 @@ impl Backend for Front {
         let is_first = queue.0.len() == 1;
         drop(queue);
         if is_first {
-            rustix::io::write(&self.bell, &1u64.to_ne_bytes()).expect("the counter is far from full");
+            self.ring();
         }
         call
     }

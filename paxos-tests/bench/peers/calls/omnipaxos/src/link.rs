@@ -2,7 +2,7 @@
 
 use crate::Command;
 use anyhow::{Result, bail};
-use member::{IDS, Setup};
+use member::Setup;
 use omnipaxos::messages::Message;
 use rustix::event::{PollFd, PollFlags};
 use std::io::{ErrorKind, Read, Write};
@@ -26,7 +26,7 @@ pub struct Link {
 pub fn connect_all(setup: &Setup) -> Result<Vec<Link>> {
     let listener = TcpListener::bind(setup.address_of(setup.id))?;
     let mut links = Vec::new();
-    for peer in IDS.into_iter().filter(|peer| *peer < setup.id) {
+    for peer in 1..setup.id {
         let attempt = |_| {
             thread::sleep(Duration::from_millis(10));
             TcpStream::connect(setup.address_of(peer)).ok()
@@ -35,7 +35,7 @@ pub fn connect_all(setup: &Setup) -> Result<Vec<Link>> {
         stream.write_all(&setup.id.to_le_bytes())?;
         links.push(Link::new(peer, stream)?);
     }
-    while links.len() < IDS.len() - 1 {
+    while links.len() < setup.ids().len() - 1 {
         let (mut stream, mut peer) = (listener.accept()?.0, [0; 2]);
         stream.read_exact(&mut peer)?;
         links.push(Link::new(u16::from_le_bytes(peer), stream)?);

@@ -2,21 +2,23 @@
 //!
 //! One thread does everything. That includes the load, unless callers come through [`front`]. Each turn
 //! proposes one batch, writes once to each connection, and syncs at most once. The leader sends
-//! before it syncs.
+//! before it syncs. On request, further threads let the syncs [`overlap`].
 
 mod front;
 mod link;
+mod overlap;
 mod storage;
 
 use anyhow::{Result, anyhow, bail};
 use bytes::Bytes;
 use link::Link;
-use member::{IDS, Load, LogFile, Machine, Request, Setup, Status};
+use member::{Load, LogFile, Machine, Request, Setup, Status};
 use omnipaxos::messages::Message;
 use omnipaxos::messages::sequence_paxos::{PaxosMessage, PaxosMsg};
 use omnipaxos::storage::{Entry, NoSnapshot};
 use omnipaxos::util::LogEntry;
 use omnipaxos::{ClusterConfig, OmniPaxos, ServerConfig};
+use overlap::Lanes;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use serde::{Deserialize, Serialize};
 use std::io;
@@ -43,6 +45,7 @@ struct Server {
     links: Vec<Link>,
     outgoing: Vec<Message<Command>>,
     disk: Option<(LogFile, Unsynced)>,
+    lanes: Option<Lanes>,
     machine: Machine,
     load: Option<Load>,
     next_tick: Instant,
@@ -78,8 +81,11 @@ impl Server {
         let id = u64::from(setup.id);
         let disk = setup.log_file()?.map(|file| (file, Unsynced::default()));
         let log = Log::new(disk.as_ref().map(|(_, unsynced)| unsynced.clone()));
-        let cluster =
-            ClusterConfig { configuration_id: 1, nodes: IDS.map(u64::from).into(), flexible_quorum: None };
+        let cluster = ClusterConfig {
+            configuration_id: 1,
+            nodes: setup.ids().map(u64::from).collect(),
+            flexible_quorum: None,
+        };
         // A `batch_size` above 1 would make calls wait for a timer. `propose` batches without one.
         let server = ServerConfig {
             pid: id,
@@ -93,6 +99,7 @@ impl Server {
             links: link::connect_all(setup)?,
             outgoing: Vec::new(),
             disk,
+            lanes: setup.lanes.map(|count| Lanes::start(setup, count)).transpose()?,
             machine: Machine::default(),
             load: None,
             callers: Default::default(),
@@ -106,6 +113,9 @@ impl Server {
 
     /// `append` takes one entry at a time. A forwarded proposal takes a batch, also at a follower.
     fn propose(&mut self) {
+        if self.lanes.as_ref().is_some_and(|lanes| !lanes.has_room()) {
+            return; // A later batch takes these calls too, and is durable just as soon.
+        }
         let batch: Vec<Command> = match &mut self.load {
             Some(load) => {
                 std::iter::from_fn(|| load.start().map(|bytes| Command(Bytes::copy_from_slice(bytes))))
@@ -125,6 +135,11 @@ impl Server {
             self.sync()?;
         }
         self.paxos.take_outgoing_messages(&mut self.outgoing);
+        if !self.leads()
+            && let (Some(lanes), Some((_, unsynced))) = (&mut self.lanes, &self.disk)
+        {
+            lanes.hold_back(&mut self.outgoing, !unsynced.borrow().is_empty());
+        }
         for message in self.outgoing.drain(..) {
             let link = self.links.iter_mut().find(|link| link.peer == message.get_receiver());
             link.expect("the mesh is full").queue(&message)?;
@@ -136,12 +151,16 @@ impl Server {
     fn sync(&mut self) -> Result<()> {
         if let Some((file, unsynced)) = &mut self.disk
             && !unsynced.borrow().is_empty()
+            && self.lanes.as_ref().is_none_or(Lanes::has_room)
         {
             if member::FEATURES.is_checked {
                 let check = twox_hash::XxHash3_64::oneshot(&unsynced.borrow());
                 unsynced.borrow_mut().extend(check.to_le_bytes());
             }
-            file.append(&unsynced.borrow())?;
+            match &mut self.lanes {
+                Some(lanes) => lanes.write(&mut unsynced.borrow_mut(), self.paxos.get_accepted_idx())?,
+                None => file.append(&unsynced.borrow())?,
+            }
             unsynced.borrow_mut().clear();
         }
         Ok(())
@@ -151,26 +170,31 @@ impl Server {
     fn receive(&mut self) -> Result<bool> {
         let timeout = Timespec::try_from(self.next_tick.saturating_duration_since(Instant::now()))?;
         let stdin = io::stdin();
-        let mut polled = [
-            self.links[0].poll_fd(),
-            self.links[1].poll_fd(),
-            PollFd::new(&stdin, PollFlags::IN),
-            front::FRONT.poll_fd(),
-        ];
+        let mut polled = vec![PollFd::new(&stdin, PollFlags::IN), front::FRONT.poll_fd()];
+        polled.extend(self.links.iter().map(Link::poll_fd));
         poll(&mut polled, Some(&timeout))?;
-        let is_readable = polled.map(|polled| !polled.revents().difference(PollFlags::OUT).is_empty());
-        if is_readable[3] {
+        let is_readable: Vec<bool> =
+            polled.iter().map(|polled| !polled.revents().difference(PollFlags::OUT).is_empty()).collect();
+        if is_readable[1] {
             front::FRONT.silence();
         }
-        for at in (0..self.links.len()).filter(|at| is_readable[*at]) {
+        for at in (0..self.links.len()).filter(|at| is_readable[2 + at]) {
             self.links[at].fill()?;
             while let Some(message) = self.links[at].next_message()? {
                 // The library would trim entries that are decided but not applied.
                 if let Message::SequencePaxos(PaxosMessage { msg: PaxosMsg::Compaction(_), .. }) = message {
                     self.apply()?;
                 }
-                self.paxos.handle_incoming(message);
+                let message = match &mut self.lanes {
+                    Some(lanes) => lanes.admit(message),
+                    None => Some(message),
+                };
+                message.into_iter().for_each(|message| self.paxos.handle_incoming(message));
             }
+        }
+        if let Some(lanes) = &mut self.lanes {
+            lanes.collect()?;
+            lanes.take_votes().for_each(|vote| self.paxos.handle_incoming(vote));
         }
         self.apply()?;
         let applied = self.machine.count as usize;
@@ -182,7 +206,7 @@ impl Server {
             self.paxos.tick();
             self.next_tick = Instant::now() + TICK;
         }
-        Ok(is_readable[2])
+        Ok(is_readable[0])
     }
 
     /// Only one server has a load at a time, so all commands are its own then.

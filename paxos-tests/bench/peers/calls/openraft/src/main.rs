@@ -13,7 +13,7 @@ use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{FutureExt, Stream, StreamExt, TryStreamExt};
 use machine::Store;
-use member::{IDS, Load, Reply, Report, Request, Setup, Shape, Status};
+use member::{Load, Reply, Report, Request, Setup, Shape, Status};
 use network::{Network, Purpose};
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Config, EmptyNode, SnapshotPolicy};
@@ -79,7 +79,7 @@ async fn serve(setup: Setup, mut requests: mpsc::UnboundedReceiver<Request>) -> 
     let raft = Raft::new(setup.id, Arc::new(config()?), Network(setup.clone()), log, store.clone()).await?;
     tokio::spawn(network::accept(listener, raft.clone()));
     if setup.id == 1 {
-        raft.initialize(BTreeSet::from(IDS)).await?;
+        raft.initialize(BTreeSet::from_iter(setup.ids())).await?;
     }
     while let Some(request) = requests.recv().await {
         match request {

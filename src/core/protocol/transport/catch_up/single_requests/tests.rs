@@ -187,7 +187,11 @@ fn answers_that_queue_at_a_busy_link_are_soon_awaited_and_not_asked_for_again() 
         }
     }
     assert!(frontier == END && sent < END * 5 / 4, "{sent} packets have brought {frontier} instances");
-    assert_eq!(catch_up.single.patience.extra(20_000 * MS, END), 0, "a quiet link is asked promptly again");
+    assert_eq!(
+        catch_up.single.extra_wait.update(20_000 * MS, END),
+        0,
+        "a quiet link is asked promptly again"
+    );
 }
 
 #[test]
