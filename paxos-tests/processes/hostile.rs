@@ -274,8 +274,12 @@ fn a_client_id_that_was_used_once_with_a_clock_ten_years_ahead_can_be_used_again
     let ahead = (now.as_millis() as u64 + 315_360_000_000) << 22;
     let client = ProcessId { role: Role::Client, id: 1, incarnation: ahead };
     let submit = Submit::new(ahead, 0);
-    sprayer.insist(Role::Proposer, &forge.encode(client, 0, &submit, &[b"of the future\n"]));
-    load.learners[0].prints(3);
+    let packet = forge.encode(client, 0, &submit, &[b"of the future\n"]);
+    // A busy leader may ask for the sender after `insist` has returned, so this repeats as a client does.
+    until(|| {
+        sprayer.insist(Role::Proposer, &packet);
+        if load.learners[0].printed() == 3 { Ok(()) } else { Err("the value is not decided".into()) }
+    });
     for printed in 4..7 {
         load.cluster.client(1, "now\n", &[]).succeeds();
         load.learners[0].prints(printed);

@@ -85,7 +85,10 @@ fn commands_keep_their_order_and_take_effect_once_although_a_response_is_lost() 
 fn a_subscriber_tries_the_other_gateways_before_it_reports_lost_events() {
     let (_cluster, [first, second, _third]) = nodes::<3>();
     let (forgetful, replica) = start::<0>(&first, Gateway::new());
-    let (lasting, _) = start::<{ 1 << 20 }>(&second, Gateway::new());
+    let (lasting, keeper) = start::<{ 1 << 20 }>(&second, Gateway::new());
+    // A replica that came after the commands would load a peer's state, and have none of their events in its files.
+    keeper.execute(&"other".into(), PATIENCE).unwrap();
+    drop(keeper);
     let remote = open::<Lasting>([forgetful.url(), lasting.url()]);
     remote
         .execute_many(&vec!["a b&".to_string(); 500])
@@ -94,10 +97,10 @@ fn a_subscriber_tries_the_other_gateways_before_it_reports_lost_events() {
         .for_each(|reply| reply.unwrap().unwrap());
     let mut events = remote.events("a b&", EventStart::After(EventId::START)).wait().unwrap();
     let mut next = || events.receive(PATIENCE).unwrap().value::<u64>().unwrap();
-    assert!((1..=500).all(|count| next() == count));
+    assert!((2..=501).all(|count| next() == count));
     drop(lasting);
     replica.execute(&"a b&".into(), PATIENCE).unwrap();
-    assert_eq!((next(), events.receive(Duration::from_millis(1))), (501, Err(Error::TimedOut)));
+    assert_eq!((next(), events.receive(Duration::from_millis(1))), (502, Err(Error::TimedOut)));
     let alone = open::<Lasting>([forgetful.url()]);
     assert_eq!(alone.events("", EventStart::After(EventId::START)).wait().unwrap_err(), Error::EventsLost);
 }
