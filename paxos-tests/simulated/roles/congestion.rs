@@ -100,15 +100,18 @@ fn the_roles_of_a_node_fetch_one_copy_over_a_slow_link() {
     ));
 }
 
+/// With some seeds the node loses no proposal, and so asks for nothing. Only its votes show the queue then.
 #[test]
 fn a_node_that_catches_up_behind_a_long_queue_can_form_the_majority() {
-    run(&format!(
-        "{UNICAST}; {NODES}; 3 learners; links carry 100 Mbit/s behind 320 KiB; \
-         acceptor 2 receives 10 Mbit/s behind 6500 KiB; {}; expect clients done within 9s; \
-         pass 6s; begin counting; crash acceptor 1; client 12 submits 100 values at 10/s; \
-         expect clients done within 12s; expect at most 2 campaigns",
-        import(15000)
-    ));
+    sweep(4, |_| {
+        format!(
+            "{UNICAST}; {NODES}; 3 learners; links carry 100 Mbit/s behind 320 KiB; \
+             acceptor 2 receives 10 Mbit/s behind 6500 KiB; {}; expect clients done within 9s; \
+             pass 6s; begin counting; crash acceptor 1; client 12 submits 100 values at 10/s; \
+             expect clients done within 12s; expect at most 2 campaigns",
+            import(15000)
+        )
+    });
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl Phase2<'_> {
         let Body::Phase2b(body, _, ranges) = vote.body else { return (None, None) };
         self.confirm_until(now, acceptor, body.heard_until(), false);
         let leader = &mut *self.leader;
-        leader.tenure.stragglers.note_progress(from, body.complete_until.get());
+        leader.tenure.stragglers.note_reading(from, body.room.read_until.get());
         let mut until = body.room.read_until.get().min(leader.sent_until);
         let first = leader.judged_until[acceptor].max(body.decided_until.get());
         while until > first && now < self.traffic.sender.item(until - 1).may_arrive_until {
