@@ -8,7 +8,9 @@ use super::Nanos;
 use crate::limits::{US, WRITES_MAX};
 
 /// A write that takes less time shows a quick disk.
-const QUICK_WRITE: Nanos = 750 * US;
+const QUICK_WRITE: Nanos = 1500 * US;
+/// Each write costs processor time, so overlapping ones begin about this far apart.
+const WRITES_APART: Nanos = 750 * US;
 /// A slow write must also have taken this long for each byte, which is 125 MB/s. Otherwise its length explains it.
 const BYTE_TIME: Nanos = 8;
 /// Writes overlap from this score on. A slow write adds 1, up to twice as much.
@@ -60,11 +62,10 @@ impl OverlapPolicy {
         self.pays() && self.overlaps < OVERLAPS_MAX
     }
 
-    /// How many writes are worth running at once. Each costs processor time, so one begins about as often as on a
-    /// quick disk.
+    /// How many writes are worth running at once.
     #[inline]
     pub(super) fn width(&self) -> usize {
-        ((self.usual_write / QUICK_WRITE) as usize).clamp(1, WRITES_MAX)
+        ((self.usual_write / WRITES_APART) as usize).clamp(1, WRITES_MAX)
     }
 
     /// The least time between the starts of two writes. Without it a few early proposals would take all writes.
