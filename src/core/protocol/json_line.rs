@@ -1,9 +1,10 @@
 //! The line that a learner prints for each value with `--format json`.
 //!
-//! This writes the digits itself, because `core::fmt` would take longer than all else that a learner does.
+//! This uses no `write!`, which would take longer than all else that a learner does.
 
 use super::safety::value_list::ValueOrigin;
 use alloc::vec::Vec;
+use core::fmt::NumBuffer;
 
 /// Where a line of JSON has the id of the log.
 pub const JSON_LOG_ID: core::ops::Range<usize> = r#"{"position":""#.len()..r#"{"position":"5f3c09aa"#.len();
@@ -70,17 +71,14 @@ fn print_escaped(output: &mut Vec<u8>, text: &[u8]) {
 
 #[inline]
 fn print_hex(output: &mut Vec<u8>, bytes: &[u8]) {
-    let digit = |half: u8| b"0123456789abcdef"[usize::from(half)];
+    // Unlike a table, arithmetic lets the compiler convert many bytes at once.
+    let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
     output.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
 }
 
-fn print_decimal(output: &mut Vec<u8>, mut number: u64) {
-    let mut digits = [0; 20];
-    let length = number.checked_ilog10().unwrap_or(0) as usize + 1;
-    for digit in digits[..length].iter_mut().rev() {
-        (*digit, number) = (b'0' + (number % 10) as u8, number / 10);
-    }
-    output.extend_from_slice(&digits[..length]);
+#[inline]
+fn print_decimal(output: &mut Vec<u8>, number: u64) {
+    output.extend_from_slice(number.format_into(&mut NumBuffer::new()).as_bytes());
 }
 
 #[cfg(test)]
