@@ -414,7 +414,7 @@ impl Calls {
 
     fn submit_commands(&mut self, session: &Session, client: &mut Client, now: &dyn Fn() -> Nanos) {
         // A log at its bound takes few batches, so calls would keep the time tick out that the next save needs.
-        if self.briefing.shape_need != ShapeNeed::Settled || self.briefing.lacks_stamp && client.awaits_save()
+        if self.briefing.shape_need != ShapeNeed::Settled || self.briefing.is_undated && client.awaits_save()
         {
             self.is_gated = true;
             return;

@@ -34,6 +34,8 @@ class Model(NamedTuple):
     sync: float
     bytes_per_second: float
     one_way_micros: int
+    members: int = 3
+    link: str | None = None  # What each member can send, as tc writes it.
 
 
 CLOUD = Model(0.003, 125e6, 250)
@@ -41,7 +43,7 @@ MODELS = {
     "simulated": Model(0.001, 250e6, 100),
     "cloud": CLOUD,
     "overlap": CLOUD,
-    "five": Model(0.001, 250e6, 0),
+    "five": Model(0.001, 250e6, 0, members=5, link="1gbit"),
 }
 # So many syncs of OmniPaxos overlap in the variant `overlap`.
 LANES = 12
@@ -49,7 +51,7 @@ LANES = 12
 
 def service(_: contextlib.ExitStack, site: Site, load: PeerLoad, variant: str) -> Round:
     def measure(build: Build) -> Steps:
-        with on_hosts(site, build, variant, 5 if variant == "five" else 3) as members:
+        with on_hosts(site, build, variant, MODELS[variant].members if variant in MODELS else 3) as members:
             yield [warm_up(members, WARM_UP.style, load)]
             for shape in load.shapes:
                 outcome = members.measure(members.call, calls(shape, load.seconds))
@@ -205,9 +207,9 @@ def on_hosts(site: Site, build: Build, variant: str, count: int = 3) -> Iterator
             setup["spin"] = duration(SPIN)
         elif variant == "overlap":
             setup["lanes"] = LANES
-        elif variant == "five":
+        if model and model.link:
             for host in lab.hosts:
-                host.sh("tc qdisc add dev eth0 root tbf rate 1gbit burst 72kb limit 4mb")
+                host.sh(f"tc qdisc add dev eth0 root tbf rate {model.link} burst 72kb limit 4mb")
         if build.system == "ours":
             init = [build.programs / "paxos", "init", *(host.v4 for host in lab.hosts)]
             lab.execute(["env", "-C", path, *init])
