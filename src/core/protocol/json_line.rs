@@ -47,10 +47,10 @@ pub fn print(output: &mut Vec<u8>, origin: &ValueOrigin, value: &[u8]) {
 
 fn print_escaped(output: &mut Vec<u8>, text: &[u8]) {
     // The bytes of longer characters are all above 0x7f, and need no escape.
-    let needs_escape = |byte: u8| matches!(byte, ..b' ' | b'"' | b'\\' | 0x7f);
+    let needs_escape = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\') | (byte == 0x7f);
     for block in text.chunks(BLOCK) {
-        // Unlike `any`, this has no branch for each byte.
-        if !block.iter().fold(false, |found, byte| found | needs_escape(*byte)) {
+        // Unlike `any` and `matches!`, this has no branch for each byte.
+        if block.iter().fold(0, |found, byte| found | u8::from(needs_escape(*byte))) == 0 {
             output.extend_from_slice(block);
             continue;
         }
@@ -73,7 +73,11 @@ fn print_escaped(output: &mut Vec<u8>, text: &[u8]) {
 fn print_hex(output: &mut Vec<u8>, bytes: &[u8]) {
     // Unlike a table, arithmetic lets the compiler convert many bytes at once.
     let digit = |half: u8| half + if half < 10 { b'0' } else { b'a' - 10 };
-    output.extend(bytes.iter().flat_map(|byte| [digit(byte >> 4), digit(byte & 15)]));
+    let start = output.len();
+    output.resize(start + 2 * bytes.len(), 0);
+    for (digits, byte) in output[start..].as_chunks_mut().0.iter_mut().zip(bytes) {
+        *digits = [digit(byte >> 4), digit(byte & 15)];
+    }
 }
 
 #[inline]
