@@ -235,7 +235,7 @@ impl Calls {
             has_reader: self.has_queued() && self.has_unplaced_read(),
             is_decided: client.progress().decided == client.progress().offered,
         };
-        self.group_commit.parallel_writes = client.parallel_writes;
+        self.group_commit.writes_overlap = client.writes_overlap;
         let has_work = !self.group_commit.holds(backlog, now) && self.has_queued()
             || !self.reads.is_empty()
             || self.is_tick_due();

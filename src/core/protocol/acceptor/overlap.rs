@@ -9,8 +9,6 @@ use crate::limits::{US, WRITES_MAX};
 
 /// A write that takes less time shows a quick disk.
 const QUICK_WRITE: Nanos = 1500 * US;
-/// Each write costs processor time, so overlapping ones begin about this far apart.
-const WRITES_APART: Nanos = 750 * US;
 /// A slow write must also have taken this long for each byte, which is 125 MB/s. Otherwise its length explains it.
 const BYTE_TIME: Nanos = 8;
 /// Writes overlap from this score on. A slow write adds 1, up to twice as much.
@@ -60,12 +58,6 @@ impl OverlapPolicy {
     #[inline]
     pub(super) fn allows_another(&self) -> bool {
         self.pays() && self.overlaps < OVERLAPS_MAX
-    }
-
-    /// How many writes are worth running at once.
-    #[inline]
-    pub(super) fn width(&self) -> usize {
-        ((self.usual_write / WRITES_APART) as usize).clamp(1, WRITES_MAX)
     }
 
     /// The least time between the starts of two writes. Without it a few early proposals would take all writes.
