@@ -114,6 +114,17 @@ fn a_node_that_catches_up_behind_a_long_queue_can_form_the_majority() {
     });
 }
 
+/// The import takes 1.2 s at the rate of the link.
+#[test]
+fn a_backlog_for_a_new_leader_is_not_taken_for_loss() {
+    run(&format!(
+        "{NODES}; client 12 submits 10 values at 50/s; pass 1s; acceptors hear no 2a; {}; pass 300ms; \
+         crash proposer 1; heal; links carry 20 Mbit/s behind 320 KiB; expect proposer 2 leads within 3s; \
+         expect clients done within 2s",
+        import(2000)
+    ));
+}
+
 #[test]
 fn a_learner_catches_up_through_a_short_queue() {
     run(&format!(

@@ -86,6 +86,8 @@ pub(in crate::protocol) struct Sender {
     path: Controller,
     rto: Rto,
     sendings: Sendings,
+    /// The sequence number of the first packet on the present path.
+    path_since: Option<u64>,
     /// Since when the retransmission timer runs.
     waiting_since: Option<Nanos>,
     /// An answer has brought progress since the last [`Sender::on_timer`].
@@ -98,6 +100,7 @@ impl Sender {
             path: Controller::new(settings.packet, FIRST_WINDOW, settings.timed_packets),
             rto: Rto::new(settings.timeout.start, settings.timeout.end),
             sendings: Sendings::new(settings.items),
+            path_since: None,
             waiting_since: None,
             has_progressed: false,
             settings,
@@ -138,10 +141,12 @@ impl Sender {
     /// An item leaves in the packet of this sequence number. Returns whether it has left before.
     #[inline]
     pub(crate) fn on_sent(&mut self, now: Nanos, item: u64, sequence: u64, load: Load) -> bool {
+        let is_same_path = self.sendings.get(item).sequence >= *self.path_since.get_or_insert(sequence);
         let is_repeat = self.sendings.mark(item, now, sequence);
         match load {
             Load::None => {}
-            Load::Packet(length) => self.path.sent(now, sequence, length, is_repeat),
+            // What a former path has lost says nothing about this one. A backlog would pass for a policer's drops.
+            Load::Packet(length) => self.path.sent(now, sequence, length, is_repeat && is_same_path),
             Load::Answer { length, was_lost } => self.path.sent(now, sequence, length, was_lost),
         }
         is_repeat
@@ -155,6 +160,7 @@ impl Sender {
     /// Packets take an unknown path from now on, and begin with a `window` of so many bytes.
     pub(crate) fn change_path(&mut self, window: usize) {
         self.path.restart(window);
+        self.path_since = None;
     }
 
     /// The items from this one on count as never sent, and nothing waits for them.
