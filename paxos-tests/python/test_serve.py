@@ -136,6 +136,26 @@ def test_sigterm_saves_so_that_the_next_release_applies_no_answered_command_agai
         assert process.wait(LONG) == -signal.SIGTERM
 
 
+def test_sigterm_saves_no_state_that_nobody_could_compare_so_a_rollback_undoes_its_work(node, program):
+    source = """
+        class Sum(Counter):
+            def apply(self, command):
+                self.value += {step}
+                return b"%d" % self.value
+
+        replica = paxos.Replica(conf, 2, "replica", Sum())
+        paxos.serve(replica, "127.0.0.1:0")
+        print(int([replica.call(b"add", timeout=LONG) for _ in range(5)][-1]))
+        {end}
+    """
+    for step, end, total in (1, "", 5), (-1, "replica.wait_failure()", 0), (1, "", 15):
+        process = program(source.format(step=step, end=end))
+        assert process.stdout.readline() == f"{total}\n", process.communicate()
+        if end:
+            process.terminate()
+        process.wait(LONG)
+
+
 def test_sigterm_closes_the_node_so_that_no_peer_takes_it_for_lost(program):
     process = program("""
         import logging, signal, sys

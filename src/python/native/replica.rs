@@ -160,6 +160,11 @@ impl Replica {
         Ok(Pending::in_thread("save", save))
     }
 
+    fn skip_last_save(&self) -> Result<(), Fault> {
+        let replica = self.replica.get()?;
+        replica.skip_last_save().map_err(|error| Fault::of(error, || replica.failure()))
+    }
+
     fn upgrade(&self, version: u32, seconds: f64) -> Result<Pending, Fault> {
         let (replica, timeout) =
             (self.share()?, Duration::try_from_secs_f64(seconds).unwrap_or(Duration::MAX));

@@ -135,6 +135,7 @@ def _save_and_end(number: int) -> None:
     deadline, saves = deadline_after(SAVE_TIME), []
     for replica in replicas:
         with contextlib.suppress(Error):  # It has ended.
+            replica._inner.skip_last_save()
             saves.append(replica._inner.save_early())
     for save in saves:
         wait(save, deadline)

@@ -26,6 +26,8 @@ pub struct Shared {
     pub failure: OnceLock<Failure>,
     /// The program has called `close`, which must not wait for a backlog of commands.
     pub is_closing: AtomicBool,
+    /// The replica ends without a regular save.
+    pub skips_last_save: AtomicBool,
     /// Why the last save failed, if it did.
     pub save_error: Mutex<Option<Error>>,
     pub mailbox: Mailbox,
