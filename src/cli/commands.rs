@@ -141,7 +141,7 @@ enum PaxosCommand {
     Migrate(migrate::MigrateArgs),
     /// Raise the protocol level of the log now, instead of a week after an upgrade
     ///
-    /// Releases up to 0.6.0 cannot read the log afterwards. The command refuses while it hears a process of
+    /// Releases up to 0.10.0 cannot read the log afterwards. The command refuses while it hears a process of
     /// such a release, and names it.
     Upgrade {
         /// Configuration file of the cluster
