@@ -121,7 +121,7 @@ tick() {
 }
 edit() {
     tick
-    printf '#!/bin/sh\necho %s\n' "$1" >"$tree/src/main.rs"
+    printf '#!/bin/sh\necho %s >>%q\necho %s\n' "$1" "$work/ran" "$1" >"$tree/src/main.rs"
     tick
 }
 export work tree
@@ -199,12 +199,12 @@ mkdir "$tree/paxos-tests"
 cp -r "$here"/{lib,run*.sh,generate.sh,paxos.conf} "$tree/paxos-tests"
 touch "$tree/Cargo.toml"
 unset RESULTS CONF PAXOS_TESTS_OUTSIDE SUDO_UID
-results=$tree/paxos-tests/results
-# test_run SCRIPT [VARIABLE=VALUE...]: what the acceptors have printed, and how often cargo was called.
-# The first one that ends makes the run end the others, which may not have printed anything yet.
+# test_run SCRIPT [VARIABLE=VALUE...]: which program has run, and how often cargo was called.
+# Any role may be the first to end, and the run then ends the others. So they all note their name in one file.
 test_run() {
+    : >"$work/ran"
     outcome env "${@:2}" "$tree/paxos-tests/$1" "$tree/scripts" 12 >/dev/null
-    echo "$(sort -u "$results"/logs/acceptor*.log),$(wc -l <"$work/calls")"
+    echo "$(sort -u "$work/ran"),$(wc -l <"$work/calls")"
 }
 edit tested
 expect "a test run after an edit" tested,1 "$(test_run run.sh)"
