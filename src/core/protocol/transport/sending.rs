@@ -145,7 +145,7 @@ impl Sender {
         let is_repeat = self.sendings.mark(item, now, sequence);
         match load {
             Load::None => {}
-            // What a former path has lost says nothing about this one. A backlog would pass for a policer's drops.
+            // What a former path has lost says nothing about this one. Its repeats would look like a policer's drops.
             Load::Packet(length) => self.path.sent(now, sequence, length, is_repeat && is_same_path),
             Load::Answer { length, was_lost } => self.path.sent(now, sequence, length, was_lost),
         }
