@@ -333,7 +333,7 @@ impl World {
     }
 
     /// The promises of the acceptors that are there.
-    fn promised(&self) -> impl Iterator<Item = Ballot> + use<'_> {
+    pub fn promised(&self) -> impl Iterator<Item = Ballot> + use<'_> {
         self.alive().filter_map(|node| match node.actor {
             Actor::Acceptor(acceptor) => Some(acceptor.promised()),
             _ => None,

@@ -197,6 +197,23 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
     }
 }
 
+#[test]
+fn an_older_node_that_comes_after_the_raise_disturbs_no_leader() {
+    for network in ["", "there is no multicast; "] {
+        for old in [1, 3] {
+            let joined = format!(
+                "{network}{NODES}; 3 learners; client 11 submits 9 values; expect all delivered within 5s; \
+                 expect level 7 within 0s; crash proposer {old}; pass 2s; programs have level 6; \
+                 restart acceptor {old} with an empty disk; programs have levels 6 to 7; pass 1s"
+            );
+            let later =
+                format!("{joined}; client 12 submits 40 values at 4/s; expect clients done within 11s");
+            // The old node may campaign, but only its own acceptor gives it a promise.
+            assert_eq!(run(&later).promised().min(), run(&joined).promised().min(), "{later}");
+        }
+    }
+}
+
 /// A stopped replica holds the log, and the client waits.
 fn held(acceptors: &str) -> String {
     format!(

@@ -31,8 +31,8 @@ impl Acceptor {
             Body::Retention(body, _) => self.state.hears_retention(body, packet.extensions().only_copy, out),
             Body::Upgrade(body) if packet.has(flags::ASK) => self.on_upgrade(now, from, body, out),
             Body::Checkpoint(body) => self.state.hears_checkpoint(body),
-            Body::Hello(body, _) if packet.has(flags::ASK) => self.on_hello(from, role, body, out),
-            Body::Hello(..) | Body::LogDigest(_) | Body::SeatReport(..) => {} // The eligibility has read them.
+            Body::Hello(body, _) => self.on_hello(now, from, packet, body, out),
+            Body::LogDigest(_) | Body::SeatReport(..) => {} // The eligibility has read them.
             _ => out.ignore(IgnoreReason::ForOthers),
         }
     }
@@ -40,6 +40,9 @@ impl Acceptor {
     /// A candidate asks for a promise. The acceptor gives it unless it has promised a higher ballot.
     fn on_phase1a(&mut self, from: SocketAddr, packet: &Packet<'_>, body: &Phase1a, out: &mut Outbox) {
         let ballot = body.ballot.get();
+        if self.levels.is_below(packet.sender, self.state.level()) {
+            return out.ignore(IgnoreReason::OutdatedSender); // It would unseat the leader, and could not lead.
+        }
         if self.promise_budget.is_spent() && ballot > self.promised() {
             return out.ignore(IgnoreReason::NoSpace);
         }
@@ -181,8 +184,22 @@ impl Acceptor {
         out.send(To::Peer(from), &Upgrade::new(age), &[]);
     }
 
-    /// Another process asks how this acceptor stands.
-    fn on_hello(&mut self, from: SocketAddr, role: Role, body: &Hello, out: &mut Outbox) {
+    /// Another process greets, and may ask how this acceptor stands.
+    fn on_hello(
+        &mut self,
+        now: Nanos,
+        from: SocketAddr,
+        packet: &Packet<'_>,
+        body: &Hello,
+        out: &mut Outbox,
+    ) {
+        let role = packet.sender.role;
+        if let Some(level) = body.level().filter(|_| !role.is_guest()) {
+            self.levels.greeted(now, packet.sender, None, level);
+        }
+        if !packet.has(flags::ASK) {
+            return;
+        }
         if role == Role::Acceptor {
             self.announce_due = true;
         } else {

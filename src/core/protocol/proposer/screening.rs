@@ -47,11 +47,14 @@ impl Proposer {
         {
             self.greeted(now, packet.sender, level);
         }
-        if packet.sender.role == Role::Proposer {
-            if self.is_outdated(packet.sender) {
+        // A server that cannot read the log counts as ended. Its node never catches up, and campaigns in vain.
+        if !packet.sender.role.is_guest() && self.is_outdated(packet.sender) {
+            if packet.sender.role == Role::Proposer {
                 self.election.ends(now, packet.sender);
-                return Err(IgnoreReason::OutdatedSender);
             }
+            return Err(IgnoreReason::OutdatedSender);
+        }
+        if packet.sender.role == Role::Proposer {
             let known = self.election.alive(now, packet.sender, out);
             if !known && !matches!(packet.body, Body::Heartbeat(_)) {
                 self.heartbeat(To::Peer(from), flags::ASK, out);

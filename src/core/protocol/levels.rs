@@ -1,10 +1,11 @@
 //! Which protocol levels other processes support, as their greetings say.
 
-use super::super::Nanos;
+use super::Nanos;
+use super::kinship::are_siblings;
 use core::ops::Range;
 use wire::{ProcessId, level};
 
-/// How many older processes a proposer remembers. One is enough to hold the level back.
+/// How many older processes a server remembers. One is enough to hold the level back.
 const OLDER_MAX: usize = 32;
 
 /// The last greeting of a process below the highest level.
@@ -45,9 +46,11 @@ impl PeerLevels {
         self.older.retain(|older| (older.process.role, older.process.id) != (sender.role, sender.id));
     }
 
-    /// Whether the last greeting of this process had a level below `level`.
+    /// Whether this process, or a server of its node, has last greeted with a level below `level`.
     pub(super) fn is_below(&self, sender: ProcessId, level: u8) -> bool {
-        self.older.iter().any(|older| older.process == sender && older.level < level)
+        let speaks_for =
+            |other: ProcessId| other == sender || !other.role.is_guest() && are_siblings(other, sender);
+        self.older.iter().any(|older| speaks_for(older.process) && older.level < level)
     }
 
     /// A proposer or acceptor below this level, if one greeted after `since`.
