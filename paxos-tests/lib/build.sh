@@ -10,7 +10,7 @@ fi
 workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
 # Each command selects the whole workspace, as `cargo test --workspace` does, so no crate is compiled twice.
 shared_build=(--workspace --target-dir "$workspace/target")
-build_programs=(cargo build "${shared_build[@]}" --keep-going --lib --bins --examples)
+build_programs=(cargo build "${shared_build[@]}" --keep-going --lib --bins)
 lint_rust=$(sed -n 's/^lint-rust-version = "\(.*\)"$/\1/p' "$workspace/Cargo.toml")
 
 # is_lint_rust RUSTC: whether this is the compiler whose warnings fail the tests. Other versions have other lints.
@@ -44,7 +44,7 @@ quick_directory() {
 need_programs() {
     local file is_built=${PAXOS_BIN-}
     for file; do [[ -e $file ]] || is_built=''; done
-    [[ $is_built ]] || env -C "$workspace" "${build_programs[@]}" </dev/null >&2 || exit 2
+    [[ $is_built ]] || env -C "$workspace" "${build_programs[@]}" --examples </dev/null >&2 || exit 2
     PAXOS_BIN=$(readlink -m -- "${PAXOS_BIN:-$workspace/target/debug/paxos}")
     WIRE_BIN=$(readlink -m -- "${WIRE_BIN:-${PAXOS_BIN%/*}/wire}")
     export PAXOS_BIN WIRE_BIN

@@ -86,14 +86,15 @@ install_for_release() {
 # One build serves the Rust tests and the shell suite, so each crate is compiled once.
 build_tests() {
     command -v cargo >/dev/null || die "cargo is missing; install Rust, or set PAXOS_BIN and pass --shell"
-    local tests=(--tests)
-    # The default level alone compiles only the test programs that it runs.
+    local examples=(--examples) tests=(--tests)
+    # The default level alone compiles only the examples and the test programs that it runs.
     if [[ $test ]]; then
         tests=()
     elif [[ $levels == default ]]; then
+        examples=(--example={ledger,typed})
         mapfile -t tests < <(awk '$1 == "default" && $4 == "cargo_test_part" { for (i = 6; i <= NF; i++) print "--test=" $i }' "$suite/steps.txt")
     fi
-    begin_step "build the programs and the tests" "$NO_LIMIT" "${build_programs[@]}" "${tests[@]}"
+    begin_step "build the programs and the tests" "$NO_LIMIT" "${build_programs[@]}" "${examples[@]}" "${tests[@]}"
     # That build often waits for a single crate, which leaves a processor for the releases that a whole long run needs.
     if [[ $levels == *long* && ! $only$test ]]; then behind "build the earlier releases" "$suite/compat/run.sh" build; fi
     await_builds
