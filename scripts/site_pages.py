@@ -20,6 +20,8 @@ from manual import DOCS, ROOT
 
 PACKAGE = ROOT / "src/python/paxos"
 PARTS = {"Manual": "index.html", "Python API": "python/paxos.html", "Rust API": "rust/paxos/index.html"}
+# In rustdoc's scripts the quotes are escaped.
+RELATIVE_LINK = re.compile(r'(<a href=\\?"(?!https?:)([^"#?\\]+)[^>]*>(.*?)</a>)')
 
 # Pages that the packages' manual lacks. Their own names would clash, or lie outside the book.
 MORE_PAGES = {
@@ -127,12 +129,15 @@ def write_rust_reference(rustdoc: Path, folder: Path) -> None:
     (folder / "index.html").write_text('<meta http-equiv="refresh" content="0; url=paxos/index.html">\n')
     for file in [*folder.glob("paxos/**/*.html"), *folder.glob("type.impl/**/*.js")]:
         text = file.read_text(encoding="utf-8")
-        text = re.sub(r'<a href=\\?"\w+(?:::\w+)+\\?"[^>]*>(.*?)</a>', r"\1", text)
         for script, path in re.findall(r'(<script src="([^"]*)"[^>]*></script>)', text):
             if not (file.parent / path).exists():
                 text = text.replace(script, "")
         if not file.with_name("all.html").exists():
             text = text.replace('href="all.html"', 'href="../all.html"')
+        base = file.parent if file.suffix == ".html" else folder
+        for element, path, name in RELATIVE_LINK.findall(text):
+            if not (base / path).exists():
+                text = text.replace(element, name)
         file.write_text(text, encoding="utf-8")
 
 
