@@ -39,7 +39,7 @@ pub fn calls(service: &Service, count: usize, timeout: Duration) -> Vec<Outcome>
 fn batch(service: &Service, timeout: Duration) -> Vec<Outcome> {
     service
         .replica
-        .call_many(&["a", "b", "c"])
+        .call_many(&[(None, "a"), (None, "b"), (None, "c")])
         .wait(timeout)
         .iter()
         .map(|reply| reply.map(Vec::from))

@@ -11,12 +11,18 @@ pub mod typed {
     use paxos_replica::service::CommandRules;
     use std::borrow::Cow;
 
+    pub const MALFORMED: &[u8] = b"malformed";
+
     pub enum Codec {}
     pub struct Judgement(Shape);
     pub enum Shape {}
     pub type Recorded<'a> = &'a Shape;
 
-    pub fn adopt<M: ?Sized>(_: &mut M, _: Option<&[u8]>) -> Result<Option<Box<dyn CommandRules>>, String> {
+    pub fn adopt<M: ?Sized>(
+        _: &mut M,
+        _: Option<&[u8]>,
+        _: u32,
+    ) -> Result<Option<Box<dyn CommandRules>>, String> {
         Ok(None)
     }
 

@@ -22,7 +22,7 @@ pub struct SharedBoard {
 impl SharedBoard {
     /// See [`EventBoard::open`].
     pub fn open(directory: EventDirectory, limit: u64, stored: Option<&EventTail>) -> SharedBoard {
-        let board = EventBoard::open(&directory, limit, stored).into();
+        let board = Mutex::new(EventBoard::open(&directory, limit, stored));
         SharedBoard { board, directory, end: OnceLock::new(), oldest_time: 0.into() }
     }
 
