@@ -7,6 +7,7 @@ if [[ $OSTYPE != linux* ]]; then
     exit 2
 fi
 
+export PAXOS_SCRATCH=1 # As with the role scripts, an acceptor has a disk only if its test names one.
 workspace=$(readlink -f "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../..")
 # Each command selects the whole workspace, as `cargo test --workspace` does, so no crate is compiled twice.
 shared_build=(--workspace --target-dir "$workspace/target")
