@@ -313,8 +313,10 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         for service in absent.into_iter().filter(|_| !contents.is_whole) {
             self.warn(ArchiverWarning::OldState(service));
         }
+        // The segments begin after this file at the latest. Another pass would read again from a checkpoint,
+        // so only a learner that has gone further takes one.
+        self.pass.next = self.pass.next.or((learner.delivered_until() == file.until).then_some(file.until));
         if self.pass.next.is_none() {
-            // The segments have not begun yet. The next pass begins them after this file.
             self.actions.push_back(ArchiverAction::Reopen);
         }
         let schedule = &mut self.schedule;
