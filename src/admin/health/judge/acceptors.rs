@@ -205,7 +205,7 @@ impl ClusterJudge<'_> {
                 self.findings.suggest([Remedy::FreeSpace(Role::Acceptor, process.sender.id)]);
             }
             let is_blind = process.is(state::BLIND) && !self.cluster.is_newcomer(process);
-            if is_blind && !self.findings.has("needs-recovery") {
+            if is_blind && !self.is_outdated(process) && !self.findings.has("needs-recovery") {
                 self.findings.warning(
                     "acceptor-blind",
                     format!(
@@ -285,7 +285,7 @@ impl ClusterJudge<'_> {
                 let is_settled = status.up_ms.get() > u64::from(status.suspect_us.get()) / 1000;
                 let can_vote =
                     process.is(state::MEMBER) && !process.is(state::FULL) && process.stall().is_none();
-                can_vote && is_settled && !self.is_deaf(process)
+                can_vote && is_settled && !self.is_deaf(process) && !self.is_outdated(process)
             };
             let Some(acceptor) = self.cluster.running(Role::Acceptor, *id, self.now).filter(should_be_heard)
             else {

@@ -2,12 +2,18 @@
 
 use super::ClusterJudge;
 use crate::health::finding::Remedy;
+use crate::health::process::ObservedProcess;
 use crate::text::grouped;
 use alloc::format;
 use alloc::vec::Vec;
 use wire::{Role, level};
 
 impl ClusterJudge<'_> {
+    /// Whether this process cannot read the log. One finding says so, and the others leave out what follows.
+    pub(super) fn is_outdated(&self, process: &ObservedProcess) -> bool {
+        self.cluster.level(self.now).is_some_and(|level| process.level() < level)
+    }
+
     pub(super) fn level(&mut self) {
         let Some(current) = self.cluster.level(self.now) else { return };
         // Clients read no batches, so old ones keep working.
@@ -76,5 +82,22 @@ mod tests {
         let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 11 };
         scene.packet(leader, ID, LOG, &Retention { level: 2, ..Retention::new_zeroed() });
         assert!(scene.told("outdated").0.contains("which L2 cannot read"));
+    }
+
+    #[test]
+    fn no_other_finding_blames_the_network_for_an_outdated_process() {
+        let mut scene = Scene::healthy();
+        for key in scene.cluster.processes().map(|process| process.key()).collect::<Vec<_>>() {
+            let is_old = matches!(key, (Role::Acceptor, 3, _) | (Role::Learner, 2, _));
+            scene.change(key, |status| status.version_minor = if is_old { 10 } else { 11 }.into());
+        }
+        scene.change(scene.key(Role::Proposer, 1), |status| status.heard = 0b011.into());
+        scene.change(scene.key(Role::Learner, 2), |status| status.known_until = 101_000.into());
+        scene.pass(10 * S);
+        assert_eq!(scene.problems(), ["acceptor-unheard", "learner-stuck"]);
+
+        let leader = ProcessId { role: Role::Proposer, id: 1, incarnation: 11 };
+        scene.packet(leader, ID, LOG, &Retention { level: 7, ..Retention::new_zeroed() });
+        assert_eq!(scene.problems(), ["outdated"]);
     }
 }

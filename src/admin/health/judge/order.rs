@@ -71,7 +71,8 @@ impl ClusterJudge<'_> {
         let roles = [Role::Learner, Role::Proposer, Role::Acceptor];
         for process in roles.into_iter().flat_map(|role| cluster.live(role, now)) {
             let is_acceptor = process.sender.role == Role::Acceptor;
-            if self.is_deaf(process) || is_acceptor && !process.is_full_member() {
+            if self.is_deaf(process) || self.is_outdated(process) || is_acceptor && !process.is_full_member()
+            {
                 continue; // Other findings say so.
             }
             let acceptor = cluster.running(Role::Acceptor, process.sender.id, now);
