@@ -199,6 +199,12 @@ fn older_processes_that_come_after_the_raise_do_not_stop_the_cluster() {
 
 #[test]
 fn an_older_node_that_comes_after_the_raise_disturbs_no_leader() {
+    // The old node may campaign, but only its own acceptor gives it a promise.
+    let majority_promise = |script: &str| {
+        let mut promises = Vec::from_iter(run(script).promised());
+        promises.sort();
+        promises[1]
+    };
     for network in ["", "there is no multicast; "] {
         for old in [1, 3] {
             let joined = format!(
@@ -208,8 +214,7 @@ fn an_older_node_that_comes_after_the_raise_disturbs_no_leader() {
             );
             let later =
                 format!("{joined}; client 12 submits 40 values at 4/s; expect clients done within 11s");
-            // The old node may campaign, but only its own acceptor gives it a promise.
-            assert_eq!(run(&later).promised().min(), run(&joined).promised().min(), "{later}");
+            assert_eq!(majority_promise(&later), majority_promise(&joined), "{later}");
         }
     }
 }
