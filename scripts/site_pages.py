@@ -20,7 +20,7 @@ from manual import DOCS, ROOT
 
 PACKAGE = ROOT / "src/python/paxos"
 PARTS = {"Manual": "index.html", "Python API": "python/paxos.html", "Rust API": "rust/paxos/index.html"}
-# In rustdoc's scripts the quotes are escaped.
+# Matches a relative link, with its path and its text. The scripts of rustdoc escape the quotes.
 RELATIVE_LINK = re.compile(r'(<a href=\\?"(?!https?:)([^"#?\\]+)[^>]*>(.*?)</a>)')
 
 # Pages that the packages' manual lacks. Their own names would clash, or lie outside the book.

@@ -9,7 +9,7 @@ use alloc::vec::Vec;
 use wire::{Role, level};
 
 impl ClusterJudge<'_> {
-    /// Whether this process cannot read the log. One finding says so, and the others leave out what follows.
+    /// Whether this process is too old for the log. Other findings skip it, because `outdated` names the cause.
     pub(super) fn is_outdated(&self, process: &ObservedProcess) -> bool {
         self.cluster.level(self.now).is_some_and(|level| process.level() < level)
     }

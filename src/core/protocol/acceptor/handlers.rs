@@ -41,7 +41,7 @@ impl Acceptor {
     fn on_phase1a(&mut self, from: SocketAddr, packet: &Packet<'_>, body: &Phase1a, out: &mut Outbox) {
         let ballot = body.ballot.get();
         if self.levels.is_below(packet.sender, self.state.level()) {
-            return out.ignore(IgnoreReason::OutdatedSender); // It would unseat the leader, and could not lead.
+            return out.ignore(IgnoreReason::OutdatedSender); // This candidate cannot read the log.
         }
         if self.promise_budget.is_spent() && ballot > self.promised() {
             return out.ignore(IgnoreReason::NoSpace);

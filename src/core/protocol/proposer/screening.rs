@@ -47,7 +47,7 @@ impl Proposer {
         {
             self.greeted(now, packet.sender, level);
         }
-        // A server that cannot read the log counts as ended. Its node never catches up, and campaigns in vain.
+        // Ignore a server that cannot read the log, because the campaigns of its node would unseat the leader.
         if !packet.sender.role.is_guest() && self.is_outdated(packet.sender) {
             if packet.sender.role == Role::Proposer {
                 self.election.ends(now, packet.sender);

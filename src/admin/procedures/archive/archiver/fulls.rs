@@ -313,8 +313,8 @@ impl<D: Directory, S: ArchiveSource> Archiver<D, S> {
         for service in absent.into_iter().filter(|_| !contents.is_whole) {
             self.warn(ArchiverWarning::OldState(service));
         }
-        // The segments begin after this file at the latest. Another pass would read again from a checkpoint,
-        // so only a learner that has gone further takes one.
+        // Begin the segments after this file, unless they have begun. Reopen only if the learner has already
+        // passed its end, because a new pass reads the log again from a checkpoint.
         self.pass.next = self.pass.next.or((learner.delivered_until() == file.until).then_some(file.until));
         if self.pass.next.is_none() {
             self.actions.push_back(ArchiverAction::Reopen);
